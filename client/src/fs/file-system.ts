@@ -3,13 +3,15 @@
  * streams, listings and paths live in files of their own. Relative paths start at the user's home,
  * `/user/NAME`. Every refusal is an `FsError`.
  */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { getAcl, SET_ACL, setAcl } from '@hopbine/common/protocol/acl.ts'
 import * as metadata from '@hopbine/common/protocol/metadata.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
-import type { HelloResponse } from '@hopbine/common/protocol/session.ts'
+import type { HelloResponse, Person } from '@hopbine/common/protocol/session.ts'
 import type { ChangeEvent, ContentSummary, FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
+import { principalOfPerson } from '@hopbine/common/rpc/principal.ts'
 import { BlockPool } from '../blocks/block-pool.ts'
 import { type Acl, type AclInput, aclEntry, wireAcl } from './acl.ts'
 import { blockLocations } from './block-locations.ts'
@@ -47,7 +49,7 @@ export class FileSystem {
   readonly #session: Session
   readonly #rpc: RpcClient
 
-  private constructor(session: Session, rpc: RpcClient, who: HelloResponse) {
+  private constructor(session: Session, rpc: RpcClient, who: Omit<HelloResponse, 'version' | 'index'>) {
     this.#session = session
     this.#rpc = rpc
     this.user = who.user
@@ -64,6 +66,16 @@ export class FileSystem {
     const leases = new LeaseRenewer(rpc)
     const session = { rpc, blocks: new BlockPool(), leases, home, umask: options.umask ?? UMASK }
     return new FileSystem(session, rpc, who)
+  }
+
+  /**
+   * The same session speaking for a person, as a door does that has authenticated them; operators only. It
+   * costs no connection and needs no `close`, which would end the session for all.
+   */
+  as(person: Person): FileSystem {
+    const principal = principalOfPerson(person)
+    const who = { ...principal, groups: [...principal.groups], clusterId: this.clusterId }
+    return new FileSystem({ ...this.#session, rpc: this.#rpc.as(principal) }, this.#rpc, who)
   }
 
   /**

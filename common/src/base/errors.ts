@@ -240,6 +240,14 @@ export const ERRORS = {
     'same-node',
     'A mount holds directories; the namenode asks for them back, and tries again.',
   ),
+  COMPUTE_QUOTA_EXCEEDED: row(
+    41,
+    'EDQUOT',
+    403,
+    'QuotaExceededException',
+    'never',
+    "The project's quota on CPU seconds, memory, GPUs or executions is used up.",
+  ),
 } as const satisfies Record<string, ErrorRow>
 
 export type ErrorCode = keyof typeof ERRORS

@@ -1,13 +1,18 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
+import { ACCOUNT_METHODS } from './accounts.ts'
+import { AUDIT_METHODS } from './audit.ts'
 import { CACHE_INTEREST_METHODS, invalidations } from './cache-interest.ts'
 import { CERTIFICATE_METHODS } from './certificates.ts'
 import { CLUSTER_METHODS } from './cluster.ts'
+import { DATASET_METHODS } from './datasets.ts'
 import { DIRECTORY_LEASE_METHODS, recall } from './directory-leases.ts'
+import { LEDGER_METHODS } from './ledger.ts'
 import { LOCK_METHODS, lockRecall } from './locks.ts'
 import { METADATA_METHODS } from './metadata.ts'
 import type { Method } from './method.ts'
 import { OPEN_INODE_METHODS } from './open-inodes.ts'
+import { PROJECT_METHODS } from './projects.ts'
 import { RAFT_METHODS } from './raft.ts'
 import { addPrincipal, hello, PUSH, ping } from './session.ts'
 import { failure } from './types.ts'
@@ -18,6 +23,11 @@ const METHODS: readonly Method<unknown, unknown>[] = [
   addPrincipal as Method<unknown, unknown>,
   ping as Method<unknown, unknown>,
   ...METADATA_METHODS,
+  ...ACCOUNT_METHODS,
+  ...PROJECT_METHODS,
+  ...DATASET_METHODS,
+  ...LEDGER_METHODS,
+  ...AUDIT_METHODS,
   ...CLUSTER_METHODS,
   ...DIRECTORY_LEASE_METHODS,
   ...CACHE_INTEREST_METHODS,
@@ -29,8 +39,8 @@ const METHODS: readonly Method<unknown, unknown>[] = [
 
 /** Every message that this version writes; see the sentence below before you change a line. */
 const KNOWN: Record<string, string> = {
-  hello: '315577230ca0',
-  addPrincipal: 'e7760fec110f',
+  hello: '84e02e27ff6e',
+  addPrincipal: 'fc78b5f3e64a',
   ping: '174b55b0dcf8',
   mkdir: 'ef7ce8502150',
   mkdirs: 'a5701b5f76ab',
@@ -72,6 +82,46 @@ const KNOWN: Record<string, string> = {
   endSession: 'c3145e351ae6',
   setAcl: '2dacf907a9c4',
   getAcl: '2be94a59fe4a',
+  createAccount: '9756909dfa3f',
+  createProject: 'aebc727dcd0e',
+  getProject: '442c0a97a1db',
+  listProjects: 'b8868bc2915a',
+  updateProject: '36efe13f11ce',
+  deleteProject: 'e5f3841456e4',
+  breakGlass: '9e5bb35f4a8c',
+  addMember: 'b59c95d00b0f',
+  setMemberRole: 'f168d8f10b53',
+  removeMember: '02e146a0252b',
+  listMembers: '61dc20222eee',
+  requestAccess: 'b6305c55bb53',
+  listRequests: '0a635d35714d',
+  answerRequest: '9b872b183d10',
+  search: '6ae9fa7e8744',
+  createDataset: 'b030d357f6ac',
+  getDataset: 'a8481c1efbb7',
+  listDatasets: '46ba99f09595',
+  updateDataset: '2a483f471fb9',
+  deleteDataset: '65d7b89a7741',
+  shareDataset: '2dad5e1abdcd',
+  unshareDataset: '42263d35ddec',
+  acceptShare: '6e0b7390d55d',
+  rejectShare: 'a47478eb1fda',
+  listShares: '5ea5d7b134dd',
+  createTagSchema: 'd659cfd9d0a5',
+  deleteTagSchema: '9091f28a7d1f',
+  listTagSchemas: 'f3431ba92b2a',
+  setTag: 'd2bd74ba96c2',
+  listTags: '4b4457604663',
+  getProjectQuota: '92a7e442b267',
+  setProjectQuota: '89ea902f656c',
+  reserve: '2fd0387baea2',
+  settle: '6d6feb0aa740',
+  release: 'f5e7502b3697',
+  usageHistory: '1b9cf7f96cfa',
+  readAudit: '1ccc60d0c8b2',
+  readActivities: 'f67f9d7a8e14',
+  recordAudit: '73b9bcdda05a',
+  auditHead: '6aa504f3375f',
   registerDatanode: 'abf6c82d9406',
   heartbeat: 'b6745c3326a2',
   confirmTombstones: 'a9fefd9784ba',

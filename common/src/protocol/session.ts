@@ -4,6 +4,16 @@
 import { flag, int, list, nothing, optional, record, text, u16, type ValueOf } from '../wire/codec.ts'
 import { method } from './method.ts'
 
+/** Somebody with an account. What they may do is looked up at each call, never kept with them. */
+export const person = record({
+  userId: int,
+  /** The project in use; 0: none, which reaches no file. */
+  projectId: int,
+  /** A program that the platform runs for them, in a sandbox without a way out. */
+  managed: flag,
+})
+export type Person = Readonly<ValueOf<typeof person>>
+
 /** First request of every connection; anything else first ends it. */
 const helloRequest = record({
   /** Newest and oldest protocol version that the client speaks. */
@@ -17,7 +27,7 @@ const helloRequest = record({
    * Acts as this user with these groups; only a superuser's connection may. Absent: the connection's own
    * principal.
    */
-  actAs: optional(record({ user: text, groups: list(text) })),
+  actAs: optional(record({ user: text, groups: list(text), person: optional(person) })),
 })
 export type HelloRequest = ValueOf<typeof helloRequest>
 
@@ -46,6 +56,8 @@ export const addPrincipal = method(
     groups: list(text),
     /** A handle of this connection whose principal this one takes the place of; 0: a new handle. */
     replace: u16,
+    /** Takes the place of user and groups. */
+    person: optional(person),
   }),
   record({ handle: u16 }),
 )

@@ -19,7 +19,7 @@ export interface RpcClientOptions {
   readonly others?: readonly Seed[]
   /** Number of the first one in the group. */
   readonly member?: number
-  readonly actAs?: { readonly user: string; readonly groups: readonly string[] }
+  readonly actAs?: Speaker
   /**
    * How long a call may wait for a server that cannot be reached or is busy, in milliseconds. Default 30,000.
    */
@@ -237,7 +237,7 @@ export class RpcClient implements RpcCaller {
       versionOldest: PROTOCOL_VERSION_OLDEST,
       clientId: this.clientId,
       token: seed.token,
-      actAs: actAs === undefined ? undefined : { user: actAs.user, groups: [...actAs.groups] },
+      actAs: actAs === undefined ? undefined : { ...actAs, groups: [...actAs.groups] },
     }
     const events = {
       // Waiting calls have been told; each decides by its own budget.

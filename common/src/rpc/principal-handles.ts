@@ -3,7 +3,7 @@
  * connection, so each connection has a table of its own, filled as calls need it. Bounded: the principal used
  * longest ago gives its handle to the next. Never used for the connection's own principal, whose handle is 0.
  */
-import { addPrincipal } from '../protocol/session.ts'
+import { addPrincipal, type Person } from '../protocol/session.ts'
 import type { Connection } from './connection.ts'
 
 /** For whom a call is made. */
@@ -11,6 +11,7 @@ export interface Speaker {
   readonly user: string
   /** Primary group first; never empty. */
   readonly groups: readonly string[]
+  readonly person?: Person | undefined
 }
 
 /** Handles of one connection; the server allows more. */
@@ -36,7 +37,7 @@ export class PrincipalHandles {
    * act.
    */
   of(speaker: Speaker): number | Promise<number> {
-    const key = JSON.stringify([speaker.user, ...speaker.groups])
+    const key = JSON.stringify([speaker.person, speaker.user, ...speaker.groups])
     const known = this.#handles.get(key)
     if (known !== undefined) {
       this.#handles.delete(key)
@@ -51,7 +52,7 @@ export class PrincipalHandles {
   async #add(key: string, speaker: Speaker): Promise<number> {
     const replace = this.#handles.size < this.#max ? 0 : await this.#takeOldest()
     try {
-      const request = { user: speaker.user, groups: [...speaker.groups], replace }
+      const request = { user: speaker.user, groups: [...speaker.groups], replace, person: speaker.person }
       const { handle } = await this.#connection.call(addPrincipal, request)
       this.#handles.set(key, handle)
       return handle

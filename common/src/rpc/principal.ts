@@ -1,6 +1,6 @@
 import { FsError } from '../base/errors.ts'
 import { GROUPS_MAX, IDENTITY_BYTES_MAX } from '../base/limits.ts'
-import { ping } from '../protocol/session.ts'
+import { type Person, ping } from '../protocol/session.ts'
 
 /** Who asks. Made by the server from the connection and from nothing that a client merely states. */
 export interface Principal {
@@ -11,6 +11,14 @@ export interface Principal {
   readonly superuser: boolean
   /** Numbers of the methods that it may call; absent: all. Then it speaks for nobody else either. */
   readonly calls?: ReadonlySet<number>
+  /** Rights follow from this alone where it is present; user and groups then only serve logs. */
+  readonly person?: Person | undefined
+}
+
+/** Names are the namenode's to look up, since projects are renamed. */
+export function principalOfPerson(person: Person): Principal {
+  const user = `account-${person.userId}@${person.projectId}`
+  return { user, groups: [user], superuser: false, person }
 }
 
 /** Throws NOT_PERMITTED for a method that the principal may not call. */
@@ -20,7 +28,7 @@ export function requireCall({ user, calls }: Principal, method: number): void {
 }
 
 /** The principal that `own` may speak for: superusers for anyone, others for nobody but themselves. */
-export function actAs(own: Principal, wanted: { user: string; groups: readonly string[] }): Principal {
+export function actAs(own: Principal, wanted: Pick<Principal, 'user' | 'groups' | 'person'>): Principal {
   for (const name of [wanted.user, ...wanted.groups]) {
     if (name === '' || Buffer.byteLength(name) > IDENTITY_BYTES_MAX) {
       throw new FsError('INVALID_ARGUMENT', `users and groups are names of 1 to ${IDENTITY_BYTES_MAX} bytes`)
@@ -34,6 +42,7 @@ export function actAs(own: Principal, wanted: { user: string; groups: readonly s
   }
   if (!own.superuser) return own
   if (own.calls !== undefined) throw new FsError('NOT_PERMITTED', `${own.user} may act as nobody else`)
+  if (wanted.person !== undefined) return principalOfPerson(wanted.person)
   const groups = wanted.groups.length > 0 ? wanted.groups : [wanted.user]
   return { user: wanted.user, groups, superuser: wanted.user === own.user }
 }

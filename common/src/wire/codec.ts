@@ -76,6 +76,20 @@ export const bytes = primitive<Uint8Array>(
   r => r.bytes(),
 )
 
+/** One of a few words, sent as its place in the list: new words go to the end. */
+export function oneOf<const T extends string>(words: readonly [T, ...T[]]): Codec<T> {
+  return primitive<T>(
+    words.join('|'),
+    words[0],
+    (writer, word) => writer.u8(words.indexOf(word) & 0xff),
+    reader => {
+      const word = words[reader.u8()]
+      if (word === undefined) throw new FsError('INVALID_ARGUMENT', `expected one of ${words.join(', ')}`)
+      return word
+    },
+  )
+}
+
 /** A value or nothing. */
 export function optional<T>(inner: Codec<T>): Codec<T | undefined> {
   return {
