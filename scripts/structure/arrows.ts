@@ -22,7 +22,11 @@ const NAMENODE_FOLDERS: Readonly<Record<string, FolderRule>> = {
   cluster: { may: ['namenode/src/raft/', 'common/src/'] },
   store: { may: ['common/src/'] },
   namespace: { may: ['namenode/src/store/', 'common/src/'], never: [HOST] },
-  operations: { may: ['namenode/src/store/', 'namenode/src/namespace/', 'common/src/'], never: [HOST] },
+  tenancy: { may: ['namenode/src/store/', 'namenode/src/namespace/', 'common/src/'], never: [HOST] },
+  operations: {
+    may: ['namenode/src/store/', 'namenode/src/tenancy/', 'namenode/src/namespace/', 'common/src/'],
+    never: [HOST],
+  },
   replica: {
     may: [
       'namenode/src/raft/',
@@ -31,6 +35,8 @@ const NAMENODE_FOLDERS: Readonly<Record<string, FolderRule>> = {
       'namenode/src/operations/registry.ts',
       'namenode/src/operations/operation.ts',
       'namenode/src/operations/internal.ts',
+      'namenode/src/tenancy/audit.ts',
+      'namenode/src/tenancy/file-audit.ts',
       'common/src/',
     ],
   },

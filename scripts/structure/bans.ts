@@ -5,7 +5,7 @@
 import { dottedName, type SourceFile, type SyntaxNode, type Violation, walk } from './source-file.ts'
 import type { Tree } from './tree.ts'
 
-const DETERMINISTIC = /^(namenode\/src\/(raft|namespace|operations|store)|common\/src\/rules)\//
+const DETERMINISTIC = /^(namenode\/src\/(raft|namespace|tenancy|operations|store)|common\/src\/rules)\//
 
 const BANNED_NAMES = new Set([
   'Date.now',

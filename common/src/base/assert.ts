@@ -15,3 +15,9 @@ export function assert(condition: unknown, message: string): asserts condition {
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable value ${JSON.stringify(value)}`)
 }
+
+/** The value, which an invariant says is there. */
+export function present<T>(value: T | undefined, what: string): T {
+  assert(value !== undefined, `${what} exists`)
+  return value
+}

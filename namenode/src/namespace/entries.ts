@@ -239,6 +239,7 @@ export function deleteInode(tx: Tx, row: EntryRow): void {
   dropLease(tx, row.id)
   if (row.flags & ENTRY_FLAG.inline) tx.inline.delete(row.id)
   if (row.flags & ENTRY_FLAG.xattrs) tx.xattrs.deleteAll(row.id)
+  if (row.flags & ENTRY_FLAG.ofDataset) tx.tenancy.orphans.delete.run(row.id)
   if (row.flags & ACL_FLAGS) tx.acls.deleteAll(row.id)
   tx.entries.delete(row.parentId, row.name)
 }

@@ -2,11 +2,14 @@
  * Write leases of files: one session at a time may write. A session that was silent past the soft limit may
  * be pushed aside by another; the file is then closed at what its writer had committed.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { WRITE } from '@hopbine/common/rules/permission.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { releaseUnusedBlocks } from './content.ts'
+import { Tenant } from './tenant.ts'
 
 /**
  * Throws LEASE_CONFLICT while a session that still speaks has the file open. `silent` are those that do not.
@@ -17,8 +20,15 @@ export function requireTakeable(tx: Tx, row: EntryRow, silent: readonly string[]
   throw new FsError('LEASE_CONFLICT', `${row.name} is open for writing by client ${holder}`, { holder })
 }
 
-/** The row of a file that the caller's session has open for writing. */
+/** The row of a file that the caller's session has open for writing, and that a person may still write. */
 export function requireLease(tx: Tx, context: CommandContext, inodeId: number): EntryRow {
+  const row = requireHolder(tx, context, inodeId)
+  if (context.person !== undefined) new Tenant(tx, context.person).requireInode(row, WRITE)
+  return row
+}
+
+/** The same whatever the rights are by now: giving up needs none. */
+export function requireHolder(tx: Tx, context: CommandContext, inodeId: number): EntryRow {
   if (tx.sessions.holderOf(inodeId) !== context.clientId) {
     throw new FsError('LEASE_LOST', `this session does not have inode ${inodeId} open for writing`)
   }

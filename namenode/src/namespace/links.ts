@@ -4,11 +4,14 @@
  * names show. When the name that holds the inode goes, the inode moves to another of its names. Checks are
  * the callers'.
  */
+
 import { assert } from '@hopbine/common/base/assert.ts'
+import { FsError } from '@hopbine/common/base/errors.ts'
 import { KIND } from '@hopbine/common/protocol/types.ts'
-import { LINK_KIND } from '../store/schema.ts'
+import { ENTRY_FLAG, LINK_KIND } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
+import { datasetOfInode, projectSlotOf } from './project-tree.ts'
 import { requireRoom } from './quota.ts'
 
 /**
@@ -55,6 +58,7 @@ export function placesOf(tx: Tx, row: EntryRow): readonly EntryRow[] {
 /** Throws unless every directory above any of the file's names has room for so many bytes more of each. */
 export function requireRoomForBytes(tx: Tx, row: EntryRow, diskBytes: number): void {
   if (diskBytes <= 0) return
+  if (row.flags & ENTRY_FLAG.ofDataset) return requireRoomInProject(tx, row, diskBytes)
   if (row.nlink <= 1) return requireRoom(tx, tx.directories.slotOf(row.parentId), 0, diskBytes)
   const { parent } = tx.directories
   const names = new Map<number, number>()
@@ -64,6 +68,17 @@ export function requireRoomForBytes(tx: Tx, row: EntryRow, diskBytes: number): v
     }
   }
   for (const [slot, count] of names) requireRoom(tx, slot, 0, count * diskBytes, parent[slot])
+}
+
+/**
+ * Files without a name are in no directory's totals: together they must fit into what their project has left.
+ */
+function requireRoomInProject(tx: Tx, row: EntryRow, diskBytes: number): void {
+  const datasetId = datasetOfInode(tx, row)
+  if (datasetId === 0) throw new FsError('STALE', `the dataset of inode ${row.id} was deleted`)
+  const project = projectSlotOf(tx, datasetId)
+  const held = tx.tenancy.orphans.bytesOfProject.get(tx.directories.id[project] as number) ?? 0
+  requireRoom(tx, project, 0, held + diskBytes)
 }
 
 /** Counts bytes into the totals above every name of the file. */

@@ -2,10 +2,13 @@
  * Orphans: inodes without a name that a session still has open. They lie below a hidden directory under
  * names that say whose they are, and go when the session gives them up or falls silent for good.
  */
+
 import { ORPHAN_INODE } from '@hopbine/common/base/ids.ts'
+import { ENTRY_FLAG } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { addInode, dropEntry, moveEntry, type NewInode } from './entries.ts'
+import { datasetAbove } from './project-tree.ts'
 import { inodeIdOf, type Place, type Target } from './resolve.ts'
 
 /** Orphans of one session taken in one step. */
@@ -20,8 +23,7 @@ export function keepOrphan(tx: Tx, context: CommandContext, target: Target, keep
   moveEntry(tx, context, target, tx.directories.slotOf(ORPHAN_INODE), orphanName(keeper, id))
   const row = tx.entries.findId(id)
   if (row === undefined) return false
-  row.nlink = 0
-  tx.entries.update(row)
+  markOrphan(tx, row, target.parent)
   return true
 }
 
@@ -34,9 +36,19 @@ export function addOrphan(
 ): EntryRow {
   const named = { ...inode, name: orphanName(context.clientId, inode.id) }
   const row = addInode(tx, context, directory, named, tx.directories.slotOf(ORPHAN_INODE))
+  markOrphan(tx, row, directory)
+  return row
+}
+
+/** What comes from a directory in a dataset stays that dataset's. */
+function markOrphan(tx: Tx, row: EntryRow, directory: number): void {
+  const datasetId = datasetAbove(tx, directory)
+  if (datasetId !== 0) {
+    tx.tenancy.orphans.insert.run(row.id, datasetId)
+    row.flags |= ENTRY_FLAG.ofDataset
+  }
   row.nlink = 0
   tx.entries.update(row)
-  return row
 }
 
 /** The orphan of a session at a path by inode; whoever has it open needs no right to reach it. */

@@ -44,7 +44,9 @@ export function missingParents(tx: Tx, caller: Caller, path: string): Missing {
     parent = next
   }
   requireDirectoryAccess(tx, caller, parent, EXECUTE)
-  return { parent, names: [], last: components.at(-1) as string }
+  const last = components.at(-1) as string
+  caller.tenant?.step(parent, last)
+  return { parent, names: [], last }
 }
 
 /** Where the first name after `/.reserved/.inodes/ID` begins with its slash. */
@@ -63,7 +65,8 @@ function directoryAt(tx: Tx, caller: Caller, path: string): number {
  * Slot of the directory called `name` below `parent`, through a link if it is one; -1 when nothing is there.
  */
 function step(tx: Tx, caller: Caller, parent: number, name: string, pathOf: () => string): number {
-  const slot = tx.directories.find(parent, name)
+  const alias = caller.tenant?.step(parent, name) ?? -1
+  const slot = alias >= 0 ? alias : tx.directories.find(parent, name)
   if (slot >= 0) return slot
   const row = findEntry(tx, tx.directories.id[parent] as number, name)
   if (row === undefined) return -1

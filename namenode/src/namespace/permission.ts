@@ -1,7 +1,8 @@
 /**
  * The rules of common/rules/permission.ts over rows and slots, by numbers of users and groups: state in, yes
- * or FsError out.
+ * or FsError out. For a person in a project, `Tenant` decides instead.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import type { Acl } from '@hopbine/common/rules/acl.ts'
@@ -15,22 +16,27 @@ import {
   WRITE,
 } from '@hopbine/common/rules/permission.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
+import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { Tx } from '../store/tx.ts'
+import { isPlatformDirectory, requireOutsiderAccess } from './project-tree.ts'
+import { Tenant } from './tenant.ts'
 
 /** The caller by numbers; 0 stands for a name that owns nothing yet. */
-export type Caller = RulesCaller<number>
+export type Caller = RulesCaller<number> & { readonly tenant?: Tenant | undefined }
 
 const NO_GROUPS: readonly number[] = []
 
 export function callerOf(tx: Tx, principal: Principal): Caller {
-  const { superuser } = principal
+  const { superuser, person } = principal
   const user = tx.identities.find(principal.user)
   // A superuser's groups are never looked at on the way of a path.
   const groups = superuser ? NO_GROUPS : principal.groups.map(group => tx.identities.find(group))
-  return { user, groups, superuser }
+  return { user, groups, superuser, tenant: person && new Tenant(tx, person) }
 }
 
 export function requireDirectoryAccess(tx: Tx, caller: Caller, slot: number, wanted: number): void {
+  if (caller.tenant !== undefined) return caller.tenant.requireDirectory(slot, wanted)
+  if (isPlatformDirectory(tx, slot)) return requireOutsiderAccess(tx, caller.superuser, slot, wanted)
   if (caller.superuser) return
   const { id, mode, ownerId, groupId, flags } = tx.directories
   const hasAcl = ((flags[slot] as number) & ENTRY_FLAG.accessAcl) !== 0
@@ -50,30 +56,22 @@ export function requireDirectoryAccess(tx: Tx, caller: Caller, slot: number, wan
   }
 }
 
-/** What a row says of rights. */
-export interface Owned {
-  readonly id: number
-  readonly flags: number
-  readonly mode: number
-  readonly ownerId: number
-  readonly groupId: number
-  readonly name: string
-}
-
 /** The access ACL of a row; undefined where the bits say everything. */
-export function aclOf(tx: Tx, { id, flags }: Pick<Owned, 'id' | 'flags'>): Acl<number> | undefined {
+export function aclOf(tx: Tx, { id, flags }: Pick<EntryRow, 'id' | 'flags'>): Acl<number> | undefined {
   return flags & ENTRY_FLAG.accessAcl ? tx.acls.access(id) : undefined
 }
 
-export function requireAccess(tx: Tx, caller: Caller, inode: Owned, wanted: number): void {
+export function requireAccess(tx: Tx, caller: Caller, inode: EntryRow, wanted: number): void {
+  if (caller.tenant !== undefined) return caller.tenant.requireInode(inode, wanted)
   if (!grants(caller, inode.mode, inode.ownerId, inode.groupId, wanted, aclOf(tx, inode))) {
     throw new FsError('ACCESS_DENIED', `no ${wantedText(wanted)} permission on ${inode.name || '/'}`)
   }
 }
 
-export function requireOwner(caller: Caller, ownerId: number, name: string): void {
-  if (isOwner(caller, ownerId)) return
-  throw new FsError('NOT_PERMITTED', `only its owner may change ${name || '/'}`)
+export function requireOwner(caller: Caller, inode: EntryRow): void {
+  if (caller.tenant !== undefined) return caller.tenant.requireInode(inode, WRITE)
+  if (isOwner(caller, inode.ownerId)) return
+  throw new FsError('NOT_PERMITTED', `only its owner may change ${inode.name || '/'}`)
 }
 
 /**
@@ -81,6 +79,7 @@ export function requireOwner(caller: Caller, ownerId: number, name: string): voi
  */
 export function requireRemovable(tx: Tx, caller: Caller, parent: number, ownerId: number): void {
   requireDirectoryAccess(tx, caller, parent, WRITE | EXECUTE)
+  if (caller.tenant !== undefined) return
   const mode = tx.directories.mode[parent] as number
   if (passesSticky(caller, mode, tx.directories.ownerId[parent] as number, ownerId)) return
   throw new FsError('NOT_PERMITTED', 'the directory is sticky: only the owner of an entry may remove it')

@@ -4,17 +4,21 @@
  * nothing. Search permission is checked on every directory on the way. No component is ever taken textually:
  * `..` exists only in targets of links.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { ORPHAN_INODE, RECLAIM_INODE, ROOT_INODE } from '@hopbine/common/base/ids.ts'
 import { SYMLINK_HOPS_MAX } from '@hopbine/common/base/limits.ts'
 import { INODE_PREFIX } from '@hopbine/common/protocol/inode-path.ts'
+import { PROJECTS_PATH } from '@hopbine/common/protocol/projects.ts'
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import { EXECUTE } from '@hopbine/common/rules/permission.ts'
+import { ENTRY_FLAG } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { Tx } from '../store/tx.ts'
 import { type FileTarget, fileTarget, findEntry, placesOf } from './links.ts'
 import { checkName, checkPath } from './names.ts'
 import { type Caller, requireDirectoryAccess } from './permission.ts'
+import { datasetOfInode } from './project-tree.ts'
 
 /**
  * Where a name is or would be. `name` is '' for a directory reached without a name (the root, an inode path).
@@ -36,7 +40,9 @@ export function resolvePlace(tx: Tx, caller: Caller, path: string): Place {
   if (path.startsWith(INODE_PREFIX)) return placeByInode(tx, caller, path)
   if (path.length === 1) return { parent: tx.directories.slotOf(ROOT_INODE), name: '' }
   const end = path.lastIndexOf('/')
-  return end === 0 ? walk(tx, caller, ROOT_INODE, path, 1) : placeBelow(tx, caller, path, end)
+  // Known parents are not checked for superusers, whom projects keep out too.
+  const isWalked = end === 0 || caller.tenant !== undefined || path.startsWith(PROJECTS_PATH)
+  return isWalked ? walk(tx, caller, ROOT_INODE, path, 1) : placeBelow(tx, caller, path, end)
 }
 
 /** The parent of most paths is known; then only its rights and the last name are left to check. */
@@ -122,6 +128,7 @@ export function notFound(path: string): FsError {
 function walk(tx: Tx, caller: Caller, fromId: number, path: string, at: number): Place {
   const { directories } = tx
   let slot = directories.slotOf(fromId)
+  if (caller.tenant !== undefined) return walkPastOther(tx, caller, slot, path, at)
   let start = at
   for (let end = path.indexOf('/', start); end >= 0; end = path.indexOf('/', start)) {
     requireDirectoryAccess(tx, caller, slot, EXECUTE)
@@ -136,7 +143,7 @@ function walk(tx: Tx, caller: Caller, fromId: number, path: string, at: number):
   return { parent: slot, name }
 }
 
-/** The component at `start` is no directory: a link is followed, anything else is an error. */
+/** The rest from `start` on, name by name: for a tenant, and where a component is no directory. */
 function walkPastOther(tx: Tx, caller: Caller, slot: number, path: string, start: number): Place {
   const components = path.slice(start).split('/')
   components.forEach(checkName)
@@ -163,6 +170,11 @@ function walkComponents(tx: Tx, caller: Caller, from: number, components: string
       continue
     }
     checkName(name)
+    const alias = caller.tenant?.step(slot, name) ?? -1
+    if (alias >= 0) {
+      slot = alias
+      continue
+    }
     if (todo.length === 0) return { parent: slot, name }
     const next = tx.directories.find(slot, name)
     if (next >= 0) {
@@ -201,15 +213,24 @@ function placeByInode(tx: Tx, caller: Caller, path: string): Place {
   if (!Number.isSafeInteger(id)) throw notFound(path)
   if (id === RECLAIM_INODE || id === ORPHAN_INODE)
     throw new FsError('STALE', `inode ${id} is nobody's to see`)
+  caller.tenant?.requireSeen(id)
   const slot = tx.directories.findId(id)
   if (slot < 0) {
     const row = tx.entries.findId(id)
     if (row === undefined) throw new FsError('STALE', `inode ${id} is gone`)
     if (end >= 0) throw new FsError('NOT_A_DIRECTORY', `inode ${id} is not a directory`)
+    if (row.flags & ENTRY_FLAG.ofDataset) requireFormerPlace(tx, caller, row)
     return reachablePlace(tx, caller, row)
   }
   requireChain(tx, caller, tx.directories.parent[slot] as number)
   return end < 0 ? { parent: slot, name: '' } : walk(tx, caller, id, path, end + 1)
+}
+
+/** A file that lost its last name in a dataset is reached by those who reach that dataset. */
+function requireFormerPlace(tx: Tx, caller: Caller, row: EntryRow): void {
+  const datasetId = datasetOfInode(tx, row)
+  if (datasetId === 0) throw new FsError('STALE', `inode ${row.id} is gone`)
+  requireChain(tx, caller, tx.directories.slotOf(datasetId))
 }
 
 /** One of the inode's places whose directories above let the caller through. */

@@ -1,8 +1,10 @@
 /** Attributes as clients see them, from rows and slots. */
+
 import { type FileStatus, KIND } from '@hopbine/common/protocol/types.ts'
 import { PUBLIC_FLAGS } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { Tx } from '../store/tx.ts'
+import type { Caller } from './permission.ts'
 import type { Target } from './resolve.ts'
 
 export function statusOf(tx: Tx, target: Target): FileStatus {
@@ -63,4 +65,10 @@ export function statusOfDirectory(tx: Tx, slot: number): FileStatus {
     generation: 0,
     target: '',
   }
+}
+
+/** As the caller sees them. */
+export function statusFor(tx: Tx, { tenant }: Caller, target: Target): FileStatus {
+  const status = statusOf(tx, target)
+  return tenant?.view(status, target.row) ?? status
 }

@@ -28,7 +28,7 @@ export function requireWritableXattr(tx: Tx, caller: Caller, row: EntryRow, name
   }
   requirePlainKind(row)
   const isSticky = row.kind === KIND.directory && (row.mode & STICKY) !== 0
-  if (isSticky) requireOwner(caller, row.ownerId, row.name)
+  if (isSticky) requireOwner(caller, row)
   requireAccess(tx, caller, row, WRITE)
 }
 

@@ -3,14 +3,14 @@
  */
 import { abandon as method } from '@hopbine/common/protocol/metadata.ts'
 import { dropEntry } from '../namespace/entries.ts'
-import { closeFile, requireLease } from '../namespace/lease.ts'
+import { closeFile, requireHolder } from '../namespace/lease.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
 import { plainWrite } from './operation.ts'
 
 export const abandon = plainWrite(
   method,
   (tx, context, { inodeId }) => {
-    const row = requireLease(tx, context, inodeId)
+    const row = requireHolder(tx, context, inodeId)
     const unborn = (row.flags & ENTRY_FLAG.unborn) !== 0
     closeFile(tx, context, row)
     if (unborn) {

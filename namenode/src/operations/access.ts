@@ -4,7 +4,7 @@ import { access as method } from '@hopbine/common/protocol/metadata.ts'
 import { EXECUTE, READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { callerOf, requireAccess, requireDirectoryAccess } from '../namespace/permission.ts'
 import { resolveTarget } from '../namespace/resolve.ts'
-import { statusOf } from '../namespace/status.ts'
+import { statusFor } from '../namespace/status.ts'
 import { read } from './operation.ts'
 
 export const access = read({
@@ -16,6 +16,6 @@ export const access = read({
     const target = resolveTarget(tx, caller, path, true)
     if (target.row === undefined) requireDirectoryAccess(tx, caller, target.slot, wanted)
     else requireAccess(tx, caller, target.row, wanted)
-    return { status: statusOf(tx, target) }
+    return { status: statusFor(tx, caller, target) }
   },
 })

@@ -2,6 +2,7 @@
  * acquireDirectory: one queue alone answers for a directory from now on. Everything in it comes along, so
  * that it is known what is there and what is not. A refusal is an answer: the caller goes on without a lease.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { RECLAIM_INODE } from '@hopbine/common/base/ids.ts'
 import {
@@ -16,6 +17,7 @@ import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import type { FileStatus } from '@hopbine/common/protocol/types.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
 import { requireQueue, requireQueueOwner } from '../namespace/directory-leases.ts'
+import { projectsSlot } from '../namespace/project-tree.ts'
 import { raiseReserve } from '../namespace/reserves.ts'
 import { statusOfDirectory } from '../namespace/status.ts'
 import { ACL_FLAGS, ENTRY_FLAG } from '../store/schema.ts'
@@ -88,6 +90,11 @@ function problemOf(tx: Tx, queue: LeaseQueue, request: Request, slot: number): L
   }
   if ((directories.children[slot] as number) > LEASE_ENTRIES_MAX) {
     return no(`the directory has more than ${LEASE_ENTRIES_MAX} entries`, UNFIT_RETRY_MS)
+  }
+  // Its holder would answer for /Projects and what is in it by mode bits, and without the audit.
+  const projects = projectsSlot(tx)
+  if (projects >= 0 && (slot === directories.parent[projects] || directories.isWithin(slot, projects))) {
+    return no('the platform answers for it', UNFIT_RETRY_MS)
   }
   for (let at = slot; at >= 0; at = directories.parent[at] as number) {
     if (directories.id[at] === RECLAIM_INODE) return no('the directory was removed', UNFIT_RETRY_MS)

@@ -13,7 +13,7 @@ export const chmod = plainWrite(method, (tx, context, { path, mode }) => {
   const caller = callerOf(tx, context)
   const target = resolveTarget(tx, caller, path, true)
   const row = rowOf(tx, target)
-  requireOwner(caller, row.ownerId, row.name)
+  requireOwner(caller, row)
   row.mode = chmodMode(caller, row.kind, row.groupId, mode)
   saveAttributes(tx, context, target, row, 'chmod')
   return { status: statusOf(tx, target) }

@@ -39,7 +39,7 @@ function requireRight(
   group: string | undefined,
 ): void {
   if (context.superuser) return
-  requireOwner(callerOf(tx, context), row.ownerId, row.name)
+  requireOwner(callerOf(tx, context), row)
   // By names: a group that owns nothing yet has no number.
   const [oldOwner, oldGroup] = [tx.identities.nameOf(row.ownerId), tx.identities.nameOf(row.groupId)]
   const problem = chownProblem(context, oldOwner, oldGroup, owner, group)

@@ -1,4 +1,5 @@
 /** contentSummary: exact totals of a directory, read from its own row whatever its size. */
+import { FsError } from '@hopbine/common/base/errors.ts'
 import { summary as method } from '@hopbine/common/protocol/metadata.ts'
 import { EXECUTE, READ } from '@hopbine/common/rules/permission.ts'
 import { weightOf } from '../namespace/entries.ts'
@@ -17,6 +18,9 @@ export const contentSummary = read({
     const { owner } = statusOf(tx, target)
     if (target.row !== undefined) return { ...weight, owner }
     requireDirectoryAccess(tx, caller, target.slot, READ | EXECUTE)
+    if (caller.tenant?.seesPartOf(target.slot)) {
+      throw new FsError('ACCESS_DENIED', `${path} also holds what is not yours: ask for a dataset's totals`)
+    }
     const nameQuota = tx.directories.nameQuota[target.slot] as number
     const spaceQuota = tx.directories.spaceQuota[target.slot] as number
     return {

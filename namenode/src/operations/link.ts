@@ -1,10 +1,12 @@
 /** link: one more name for an inode that is no directory. */
+
 import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { LINKS_MAX } from '@hopbine/common/base/limits.ts'
 import { link as method } from '@hopbine/common/protocol/metadata.ts'
 import { EXECUTE, WRITE } from '@hopbine/common/rules/permission.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
+import { requireSameDataset } from '../namespace/dataset-borders.ts'
 import { addEntry } from '../namespace/entries.ts'
 import { linkRow } from '../namespace/links.ts'
 import { nameOrphan, ownOrphan } from '../namespace/orphans.ts'
@@ -32,9 +34,11 @@ export const link = write({
     const place = resolvePlace(tx, caller, to)
     if (lookUp(tx, place) !== undefined) throw new FsError('ALREADY_EXISTS', `${to} exists`, { path: to })
     requireDirectoryAccess(tx, caller, place.parent, WRITE | EXECUTE)
+    const datasetId = requireSameDataset(tx, row, place.parent)
     if (row.nlink > 0) requireSameRoot(tx, row, place.parent)
     requireRoom(tx, place.parent, 1, row.size * row.replication)
     if (row.nlink === 0) return nameUnnamed(tx, context, row, place)
+    if (datasetId !== 0) tx.tenancy.datasets.noteLink.run(datasetId)
     row.nlink += 1
     row.flags &= ~ENTRY_FLAG.unborn
     row.ctime = context.seconds
@@ -55,7 +59,8 @@ function nameUnnamed(tx: Tx, context: CommandContext, orphan: EntryRow, place: P
   const row = tx.entries.findId(orphan.id)
   assert(row !== undefined, `${place.name} has its inode`)
   row.nlink = 1
-  row.flags &= ~ENTRY_FLAG.unborn
+  if (row.flags & ENTRY_FLAG.ofDataset) tx.tenancy.orphans.delete.run(row.id)
+  row.flags &= ~(ENTRY_FLAG.unborn | ENTRY_FLAG.ofDataset)
   row.ctime = context.seconds
   row.ctimeNs = context.nanos
   tx.entries.update(row)

@@ -1,5 +1,7 @@
 /** listXattrs: the names of an inode's extended attributes that the caller may know of, in byte order. */
+
 import { listXattrs as method } from '@hopbine/common/protocol/metadata.ts'
+import { READ } from '@hopbine/common/rules/permission.ts'
 import { rowOf } from '../namespace/attributes.ts'
 import { callerOf } from '../namespace/permission.ts'
 import { resolveTarget } from '../namespace/resolve.ts'
@@ -11,7 +13,8 @@ export const listXattrs = read({
   method,
   query(tx, { path }, context) {
     const caller = callerOf(tx, context.principal)
-    const { id, flags } = rowOf(tx, resolveTarget(tx, caller, path, true))
-    return { names: tx.xattrs.names(id).filter(name => isListed(caller, name)), flags: flags & PUBLIC_FLAGS }
+    const row = rowOf(tx, resolveTarget(tx, caller, path, true))
+    const names = caller.tenant?.may(row, READ) === false ? [] : tx.xattrs.names(row.id)
+    return { names: names.filter(name => isListed(caller, name)), flags: row.flags & PUBLIC_FLAGS }
   },
 })

@@ -5,7 +5,7 @@ import { int, record } from '@hopbine/common/wire/codec.ts'
 import { makeParents, missingParents } from '../namespace/parents.ts'
 import { callerOf } from '../namespace/permission.ts'
 import { resolveTarget } from '../namespace/resolve.ts'
-import { statusOf } from '../namespace/status.ts'
+import { statusFor } from '../namespace/status.ts'
 import { makeDirectory, requireRoomForDirectories } from './make-directory.ts'
 import { write } from './operation.ts'
 
@@ -26,7 +26,7 @@ export const mkdirs = write({
     if (missing.names.length === 0 && (taken || tx.entries.find(parentId, missing.last) !== undefined)) {
       const there = resolveTarget(tx, caller, path, true)
       if (there.row !== undefined) throw new FsError('ALREADY_EXISTS', `${path} is not a directory`, { path })
-      return { status: statusOf(tx, there) }
+      return { status: statusFor(tx, caller, there) }
     }
     requireRoomForDirectories(tx, caller, missing.parent, missing.names.length + 1)
     const parent = makeParents(tx, context, missing, mode, umask, firstId + 1)

@@ -18,7 +18,7 @@ export const noteAccess = plainWrite(method, (tx, context, { accesses }) => {
     const row = tx.entries.findId(inodeId)
     if (row?.kind !== KIND.file || !movesAccessTime(row, seconds, nanos)) continue
     const mayRead = grants(caller, row.mode, row.ownerId, row.groupId, READ, aclOf(tx, row))
-    if (!mayRead && !isOwner(caller, row.ownerId)) continue
+    if (!(caller.tenant?.may(row, READ) ?? (mayRead || isOwner(caller, row.ownerId)))) continue
     // Nobody reads in the future, whatever the clock of a mount says.
     const isAhead = seconds > context.seconds || (seconds === context.seconds && nanos > context.nanos)
     row.atime = isAhead ? context.seconds : seconds

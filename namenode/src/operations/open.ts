@@ -20,7 +20,8 @@ export const open = read({
     if (row === undefined) throw new FsError('IS_A_DIRECTORY', `${path} is a directory`, { path })
     if (row.kind !== KIND.file) throw new FsError('INVALID_ARGUMENT', `${path} is not a file`, { path })
     requireAccess(tx, caller, row, READ)
-    const status = statusOfRow(tx, row)
+    const stored = statusOfRow(tx, row)
+    const status = caller.tenant?.view(stored, row) ?? stored
     if (row.flags & ENTRY_FLAG.inline) {
       return { status, inline: tx.inline.get(row.id), extents: [], blocks: [] }
     }

@@ -102,3 +102,11 @@ export function plainWrite<Req, Res>(
 ): WriteOperation {
   return write({ method, command: method.request, frees, prepare: request => request, apply })
 }
+
+/** A read that needs to know nothing but who asks. */
+export function plainRead<Req, Res>(
+  method: Method<Req, Res>,
+  query: (tx: Tx, who: Principal, request: Req) => Res,
+): ReadOperation {
+  return read({ method, query: (tx, request, { principal }) => query(tx, principal, request) })
+}

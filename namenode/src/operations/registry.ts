@@ -1,4 +1,5 @@
 /** The table of operations. A line here is what makes a method real. */
+
 import { abandon } from './abandon.ts'
 import { access } from './access.ts'
 import { acquireDirectory } from './acquire-directory.ts'
@@ -52,8 +53,31 @@ import { sparseBlocks } from './sparse-blocks.ts'
 import { stat } from './stat.ts'
 import { statfs } from './statfs.ts'
 import { symlink } from './symlink.ts'
+import { ACCOUNT_OPERATIONS } from './tenancy/accounts.ts'
+import { AUDIT_OPERATIONS } from './tenancy/audit.ts'
+import { DATASET_OPERATIONS } from './tenancy/datasets.ts'
+import { DISCOVERY_OPERATIONS } from './tenancy/discovery.ts'
+import { LEDGER_OPERATIONS } from './tenancy/ledger.ts'
+import { MEMBER_OPERATIONS } from './tenancy/members.ts'
+import { PROJECT_OPERATIONS } from './tenancy/projects.ts'
+import { SHARE_OPERATIONS } from './tenancy/shares.ts'
+import { TAG_OPERATIONS } from './tenancy/tags.ts'
+import { tendProjects } from './tenancy/tend-projects.ts'
 import { truncate } from './truncate.ts'
 import { utimes } from './utimes.ts'
+
+/** Reads and writes of the platform, a file for each kind of thing. */
+const TENANCY: readonly (ReadOperation | WriteOperation)[] = [
+  ...ACCOUNT_OPERATIONS,
+  ...PROJECT_OPERATIONS,
+  ...MEMBER_OPERATIONS,
+  ...DATASET_OPERATIONS,
+  ...SHARE_OPERATIONS,
+  ...TAG_OPERATIONS,
+  ...DISCOVERY_OPERATIONS,
+  ...LEDGER_OPERATIONS,
+  ...AUDIT_OPERATIONS,
+]
 
 /** Writes that clients may ask for. */
 const WRITES: readonly WriteOperation[] = [
@@ -94,6 +118,7 @@ const WRITES: readonly WriteOperation[] = [
   acquireDirectory,
   applyQueue,
   closeQueue,
+  ...TENANCY.filter(operation => 'apply' in operation),
 ]
 
 /** Writes that only the leader itself proposes. */
@@ -104,6 +129,7 @@ const INTERNAL: readonly WriteOperation[] = [
   expireSessions,
   passOrphans,
   revokeQueue,
+  tendProjects,
   noteSoftState,
 ]
 
@@ -122,6 +148,7 @@ const READS: readonly ReadOperation[] = [
   listBlocks,
   sparseBlocks,
   readSmallFiles,
+  ...TENANCY.filter(operation => 'query' in operation),
 ]
 
 const byId = <O extends { readonly method: { readonly id: number } }>(rows: readonly O[]) =>

@@ -1,6 +1,7 @@
 /**
  * remove: a file, an empty directory, or a whole tree, which is only detached here and taken apart behind.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { remove as method, REMOVE } from '@hopbine/common/protocol/metadata.ts'
 import { EXECUTE, READ, WRITE } from '@hopbine/common/rules/permission.ts'
@@ -9,6 +10,7 @@ import { dropEntry, idOf, kindOf, weightOf } from '../namespace/entries.ts'
 import { closeIfLast } from '../namespace/lease.ts'
 import { keepOrphan } from '../namespace/orphans.ts'
 import { type Caller, callerOf, requireDirectoryAccess, requireRemovable } from '../namespace/permission.ts'
+import { requireNotPlatforms } from '../namespace/project-tree.ts'
 import { lookUp, notFound, resolvePlace, type Target } from '../namespace/resolve.ts'
 import type { Tx } from '../store/tx.ts'
 import { heldWithin, keeperOf, lookElsewhere, openElsewhere } from './open-elsewhere.ts'
@@ -29,6 +31,7 @@ export const remove = write({
     const target = lookUp(tx, place)
     if (target === undefined) throw notFound(path)
     if (target.parent < 0) throw new FsError('NOT_PERMITTED', `${path} cannot be removed`, { path })
+    if (target.row === undefined) requireNotPlatforms(tx, target.slot)
     requireKind(tx, caller, target, path, recursive, only)
     const owner =
       target.row === undefined ? (tx.directories.ownerId[target.slot] as number) : target.row.ownerId

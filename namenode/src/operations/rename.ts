@@ -1,11 +1,13 @@
 /**
  * rename: a name and everything below it gets another place, at the same cost for a file and for a million.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { rename as method, RENAME } from '@hopbine/common/protocol/metadata.ts'
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import { EXECUTE, WRITE } from '@hopbine/common/rules/permission.ts'
 import { record } from '@hopbine/common/wire/codec.ts'
+import { requireMayCross } from '../namespace/dataset-borders.ts'
 import { leasesWithin } from '../namespace/directory-leases.ts'
 import {
   addWeight,
@@ -23,6 +25,7 @@ import {
 import { closeIfLast } from '../namespace/lease.ts'
 import { keepOrphan } from '../namespace/orphans.ts'
 import { type Caller, callerOf, requireDirectoryAccess, requireRemovable } from '../namespace/permission.ts'
+import { requireNotPlatforms } from '../namespace/project-tree.ts'
 import { commonAncestor, leasedBelow, requireRoom } from '../namespace/quota.ts'
 import { lookUp, notFound, type Place, resolvePlace, type Target } from '../namespace/resolve.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
@@ -80,7 +83,10 @@ function requireMovable(tx: Tx, caller: Caller, source: Target, toParent: number
   const owner =
     source.row === undefined ? (tx.directories.ownerId[source.slot] as number) : source.row.ownerId
   requireRemovable(tx, caller, source.parent, owner)
+  caller.tenant?.requireDirectory(toParent, WRITE)
+  requireMayCross(tx, caller, source, toParent)
   if (source.row !== undefined) return
+  requireNotPlatforms(tx, source.slot)
   if (tx.directories.isWithin(toParent, source.slot)) {
     throw new FsError('INVALID_ARGUMENT', 'a directory cannot move below itself')
   }
@@ -92,6 +98,7 @@ function requireMovable(tx: Tx, caller: Caller, source: Target, toParent: number
 function requireReplaceable(tx: Tx, caller: Caller, source: Target, existing: Target): void {
   const sourceIsDirectory = kindOf(source) === KIND.directory
   if (existing.row === undefined) {
+    requireNotPlatforms(tx, existing.slot)
     if (!sourceIsDirectory) throw new FsError('IS_A_DIRECTORY', `${existing.name} is a directory`)
     if ((tx.directories.children[existing.slot] as number) > 0) throw new FsError('NOT_EMPTY')
     requireRemovable(tx, caller, existing.parent, tx.directories.ownerId[existing.slot] as number)

@@ -19,7 +19,10 @@ export const setAcl = plainWrite(method, (tx, context, request) => {
   const target = resolveTarget(tx, caller, request.path, true)
   const row = rowOf(tx, target)
   if (row.kind === KIND.symlink) throw new FsError('UNSUPPORTED', 'a symbolic link has no ACL')
-  requireOwner(caller, row.ownerId, row.name)
+  requireOwner(caller, row)
+  if (caller.tenant !== undefined) {
+    throw new FsError('UNSUPPORTED', 'in a project, roles and shares give rights: ACLs would have no effect')
+  }
   const { access, byDefault } = changedAcls(tx, row, request)
   if (byDefault !== undefined && row.kind !== KIND.directory) {
     throw new FsError('INVALID_ARGUMENT', 'only directories have a default ACL')

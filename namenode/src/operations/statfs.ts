@@ -12,11 +12,14 @@ const NAMES_UNLIMITED = 2 ** 40
 export const statfs = read({
   method,
   query(tx, { path }, context) {
-    const target = resolveTarget(tx, callerOf(tx, context.principal), path, true)
+    const caller = callerOf(tx, context.principal)
+    const target = resolveTarget(tx, caller, path, true)
+    // A tenant learns of the project in use, and nothing of what others use.
+    const project = caller.tenant?.requireProject()
     const disk = context.disk()
     let { capacityBytes, freeBytes } = disk
     let namesFree = NAMES_UNLIMITED
-    let from = target.row === undefined ? target.slot : target.parent
+    let from = project ?? (target.row === undefined ? target.slot : target.parent)
     let usedBytes = -1
     let names = -1
     for (; from >= 0; from = tx.directories.parent[from] as number) {
@@ -32,7 +35,7 @@ export const statfs = read({
         names = namesUsed(tx, from)
         namesFree = Math.max(0, nameLimit - names)
       }
-      if ((tx.directories.parent[from] as number) < 0) {
+      if (from === project || (tx.directories.parent[from] as number) < 0) {
         if (usedBytes < 0) usedBytes = used
         if (names < 0) names = namesUsed(tx, from)
       }

@@ -17,8 +17,9 @@ export const utimes = plainWrite(method, (tx, context, { path, atime, mtime }) =
   const caller = callerOf(tx, context)
   const target = resolveTarget(tx, caller, path, true)
   const row = rowOf(tx, target)
-  const mayWrite = maySetTimes(caller, row.mode, row.ownerId, row.groupId, aclOf(tx, row))
-  if (!mayWrite) requireOwner(caller, row.ownerId, row.name)
+  const mayWrite =
+    caller.tenant === undefined && maySetTimes(caller, row.mode, row.ownerId, row.groupId, aclOf(tx, row))
+  if (!mayWrite) requireOwner(caller, row)
   if (atime !== undefined) {
     row.atime = atime.seconds
     row.atimeNs = atime.nanos

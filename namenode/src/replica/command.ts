@@ -1,5 +1,7 @@
 /** An entry of the log: which operation, who, when, which write of which session, and the command itself. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { type Person, person as personCodec } from '@hopbine/common/protocol/session.ts'
 import { Reader } from '@hopbine/common/wire/reader.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
 import type { WriteOperation } from '../operations/operation.ts'
@@ -9,6 +11,7 @@ export interface Envelope {
   readonly user: string
   readonly groups: readonly string[]
   readonly superuser: boolean
+  readonly person?: Person | undefined
   /** '' for the leader's own commands. */
   readonly clientId: string
   /** Number of the write in its session; 0 for the leader's own. */
@@ -24,10 +27,14 @@ export interface Command {
   readonly body: unknown
 }
 
+/** Bits that say who gave a command. */
+const WHO = { superuser: 1, person: 2 } as const
+
 export function encodeCommand(writer: Writer, { operation, envelope, body }: Command): void {
   writer.u16(operation.method.id)
   writer.text(envelope.user)
-  writer.u8(envelope.superuser ? 1 : 0)
+  writer.u8((envelope.superuser ? WHO.superuser : 0) | (envelope.person === undefined ? 0 : WHO.person))
+  if (envelope.person !== undefined) personCodec.encode(writer, envelope.person)
   writer.u16(envelope.groups.length)
   for (const group of envelope.groups) writer.text(group)
   writer.text(envelope.clientId)
@@ -50,11 +57,14 @@ export function decodeCommand(bytes: Buffer): Command {
     )
   }
   const user = reader.text()
-  const superuser = reader.u8() !== 0
+  const who = reader.u8()
+  const superuser = (who & WHO.superuser) !== 0
+  const person = who & WHO.person ? personCodec.decode(reader) : undefined
   const groups = Array.from({ length: reader.u16() }, () => reader.text())
   const envelope = {
     user,
     superuser,
+    person,
     groups,
     clientId: reader.text(),
     sequence: reader.f64(),

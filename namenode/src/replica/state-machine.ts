@@ -2,12 +2,16 @@
  * Applies commands to the state, in order, many to one SQLite transaction, and keeps the answers for retries.
  * The same commands give the same state and the same answers on every replica and at every replay.
  */
+
 import { assert } from '@hopbine/common/base/assert.ts'
 import { type FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { encodeFailure } from '@hopbine/common/rpc/server-connection.ts'
 import { Writer } from '@hopbine/common/wire/writer.ts'
+import type { WriteOperation } from '../operations/operation.ts'
 import type { Reply } from '../store/sessions.ts'
-import type { Tx } from '../store/tx.ts'
+import type { CommandContext, Tx } from '../store/tx.ts'
+import { auditRefusal, namesOf } from '../tenancy/audit.ts'
+import { fileAuditor } from '../tenancy/file-audit.ts'
 import type { Command } from './command.ts'
 
 /** A transaction is committed after so many commands at the latest; the replica also does so by time. */
@@ -23,6 +27,7 @@ export class StateMachine {
 
   constructor(state: Tx) {
     this.state = state
+    state.auditor = fileAuditor(state)
     this.#appliedIndex = state.meta.appliedIndexAtOpen
     this.#appliedTerm = state.meta.appliedTermAtOpen
     this.#committedIndex = this.#appliedIndex
@@ -80,7 +85,7 @@ export class StateMachine {
   }
 
   #reply(index: number, { operation, envelope, body }: Command): Reply {
-    const { clientId, sequence, behind, seconds, nanos, user, groups, superuser } = envelope
+    const { clientId, sequence, behind, seconds, nanos, superuser, person } = envelope
     try {
       const known = sequence > 0 ? this.state.sessions.recorded(clientId, sequence) : undefined
       if (known !== undefined) return known
@@ -88,22 +93,22 @@ export class StateMachine {
       if (isFsError(error)) return this.#failure(error)
       throw error
     }
-    const context = { user, groups, superuser, clientId, index, seconds, nanos }
-    const reply = this.#run(() =>
-      operation.method.response.encode(this.#writer, operation.apply(this.state, context, body)),
-    )
+    const { user, groups } = person === undefined ? envelope : namesOf(this.state, person)
+    const context = { user, groups, superuser, person, clientId, index, seconds, nanos }
+    const reply = this.#run(operation, context, body)
     if (reply.leasedBelow !== undefined) return reply
     if (sequence > 0) this.state.sessions.record(clientId, sequence, behind, seconds, reply)
     return reply
   }
 
   /** An operating error becomes the answer; anything else leaves and stops the process. */
-  #run(encodeResult: () => void): Reply {
+  #run(operation: WriteOperation, context: CommandContext, body: unknown): Reply {
     this.#writer.reset()
     try {
-      encodeResult()
+      operation.method.response.encode(this.#writer, operation.apply(this.state, context, body))
       return { failed: false, payload: this.#writer.copy() }
     } catch (error) {
+      auditRefusal(this.state, context, operation.method.name, error)
       if (isFsError(error)) return this.#failure(error)
       throw error
     }

@@ -2,12 +2,14 @@
  * What the leader does unasked: reclaims removed trees in bounded steps behind the foreground, closes files
  * of vanished writers, forgets idle sessions, watches the free space of its disk.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import { RECLAIM_INODE } from '@hopbine/common/base/ids.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { closeSession, expireSessions, reclaim } from '../operations/internal.ts'
 import type { WriteOperation } from '../operations/operation.ts'
+import { needsTending, tendProjects } from '../operations/tenancy/tend-projects.ts'
 import type { Replica } from '../replica/replica.ts'
 import { diskSpace } from './disk-space.ts'
 import type { Writers } from './writers.ts'
@@ -22,6 +24,7 @@ const RESERVE_SHARE_MAX = 1 / 4
 /** Share of the reserve that removals may use up. */
 const LAST_RESERVE = 1 / 4
 const LEASES_MS = 2_000
+const PROJECTS_MS = 2_000
 const SPACE_MS = 1_000
 /**
  * The disk is also looked at when the log has grown by this share of what is free beyond the reserve, or by
@@ -70,6 +73,7 @@ export class Housekeeping {
     this.#cancels = [
       timers.every(LOOK_MS, () => this.#reclaim()),
       timers.every(LEASES_MS, () => this.#leases()),
+      timers.every(PROJECTS_MS, () => this.#projects()),
       timers.every(SPACE_MS, () => this.#guard('free-space-unknown', this.checkSpace())),
     ]
   }
@@ -143,6 +147,12 @@ export class Housekeeping {
     if (clientIds.length > 0) {
       this.#guard('expire-failed', replica.proposeOwn(expireSessions, { clientIds, seconds }))
     }
+  }
+
+  #projects(): void {
+    const { replica, host } = this.#options
+    if (!needsTending(replica.state, host.clock.wall().seconds)) return
+    this.#guard('tend-projects-failed', replica.proposeOwn(tendProjects, {}))
   }
 
   /** Background work that fails is tried again at the next look; the log tells why. */

@@ -134,8 +134,8 @@ export class Service {
     openFiles.reset()
     const body = operation.prepare(request, this.#prepareContext.of(principal, clientId))
     const { seconds, nanos } = host.clock.wall()
-    const { user, groups, superuser } = principal
-    const envelope = { user, groups, superuser, clientId, sequence, behind, seconds, nanos }
+    const { user, groups, superuser, person } = principal
+    const envelope = { user, groups, superuser, person, clientId, sequence, behind, seconds, nanos }
     replica.propose(
       { operation, envelope, body },
       ({ failed, payload: answer, leasedBelow }) => {

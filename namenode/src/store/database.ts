@@ -3,11 +3,14 @@
  * answer, and a restart replays it from `meta.applied_index`. Checkpoints are somebody else's
  * (replica/checkpointer).
  */
+
+import { rmSync } from 'node:fs'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { FIRST_SEQUENCE, ORPHAN_INODE, RECLAIM_INODE, ROOT_INODE } from '@hopbine/common/base/ids.ts'
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import Database from 'better-sqlite3'
 import { LINK_KIND, SCHEMA, SCHEMA_VERSION } from './schema.ts'
+import { TENANCY_SCHEMA } from './tenancy/tables.ts'
 
 export type Db = Database.Database
 
@@ -56,7 +59,8 @@ export function openDatabase(path: string, options: DatabaseOptions, first: Firs
       `${path} has format ${version}, this program knows up to ${SCHEMA_VERSION}`,
     )
   }
-  if (version === SCHEMA_VERSION) addWhatCameLater(db)
+  if (version < SCHEMA_VERSION) keepCopy(db, `${path}.format-${version}`)
+  addWhatCameLater(db)
   return db
 }
 
@@ -64,7 +68,13 @@ function versionOf(db: Db): number {
   return db.pragma('user_version', { simple: true }) as number
 }
 
-/** What databases of the same format may lack that were made earlier; equal on every replica. */
+/** The way back from a migration; one that was cut short left a copy that may not be whole. */
+function keepCopy(db: Db, path: string): void {
+  rmSync(path, { force: true })
+  db.prepare('VACUUM INTO ?').run(path)
+}
+
+/** What databases may lack that were made earlier; equal on every replica. */
 function addWhatCameLater(db: Db): void {
   db.exec(`
     BEGIN IMMEDIATE;
@@ -82,6 +92,8 @@ function addWhatCameLater(db: Db): void {
     INSERT OR IGNORE INTO directory
       SELECT ${ORPHAN_INODE}, 0, 0, mtime, 0, ctime, 0, 0, 0, 0, 0, NULL, NULL
       FROM entry WHERE id = ${RECLAIM_INODE};
+    ${TENANCY_SCHEMA}
+    PRAGMA user_version = ${SCHEMA_VERSION};
     COMMIT;
   `)
 }

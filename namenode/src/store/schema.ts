@@ -6,8 +6,11 @@
  * directory whose content lives on another shard.
  */
 
-/** Version of the format below; a higher one in a file is refused, a lower one is migrated. */
-export const SCHEMA_VERSION = 1
+/**
+ * Version of the format; a higher one in a file is refused, a lower one is migrated. 2 has the tables of
+ * tenancy/, whose rights an older program would not enforce.
+ */
+export const SCHEMA_VERSION = 2
 
 export const SCHEMA = `
 -- One row: where this replica stands.
@@ -186,7 +189,15 @@ export const ENTRY_FLAG = {
   xattrs: 16,
   /** Made by `create` and never completed: `abandon` removes it. */
   unborn: 0x100,
+  /** The directory /Projects. */
+  projects: 0x200,
+  /** The directory of a project. */
+  project: 0x400,
+  /** A file that lost its last name in a dataset: see `dataset_orphan`. */
+  ofDataset: 0x800,
 } as const
+/** Either of them says that only the platform changes what is in the directory. */
+export const PLATFORM_FLAGS = ENTRY_FLAG.projects | ENTRY_FLAG.project
 /** Either of them says that there are rows of `acl`. */
 export const ACL_FLAGS = ENTRY_FLAG.accessAcl | ENTRY_FLAG.defaultAcl
 /** Values of acl.scope. */

@@ -43,7 +43,7 @@ t.test('any change of any table changes its digest, and that of the whole', asyn
 t.test('every table of the schema is in it', async t => {
   const db = openDatabase(':memory:', { cacheKiB: 64 }, FIRST_STATE)
   const tables = db.prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table'").pluck().all()
-  t.same(Object.keys(tableHashes(db, 0)).sort(), tables.sort())
+  t.same(Object.keys(tableHashes(db, 0)).sort(), tables.filter(name => !name.startsWith('search_')).sort())
 })
 
 t.test('events count from an index on, however they are cut into rows', async t => {

@@ -7,34 +7,21 @@ import { createHash, type Hash } from 'node:crypto'
 import { pack, unpack } from 'msgpackr'
 import type { Db } from './database.ts'
 
-/** Every table but `change`, each in the order of its key. */
-const TABLES = {
-  meta: 'SELECT * FROM meta',
-  identity: 'SELECT * FROM identity ORDER BY id',
-  entry: 'SELECT * FROM entry ORDER BY parent_id, name',
-  directory: 'SELECT * FROM directory ORDER BY id',
-  xattr: 'SELECT * FROM xattr ORDER BY inode_id, name',
-  acl: 'SELECT * FROM acl ORDER BY inode_id, scope, tag, identity_id',
-  inline_data: 'SELECT * FROM inline_data ORDER BY inode_id',
-  block: 'SELECT * FROM block ORDER BY id',
-  extent: 'SELECT * FROM extent ORDER BY inode_id, offset',
-  tombstone: 'SELECT * FROM tombstone ORDER BY block_id',
-  session: 'SELECT * FROM session ORDER BY client_id',
-  lease_queue: 'SELECT * FROM lease_queue ORDER BY queue_id',
-  directory_lease: 'SELECT * FROM directory_lease ORDER BY inode_id',
-  leader_note: 'SELECT * FROM leader_note ORDER BY note',
-  datanode: 'SELECT * FROM datanode ORDER BY node_id',
-} as const
-
-export type TableName = keyof typeof TABLES | 'change'
+/** Not the inner tables of a full-text index: their layout follows the borders of transactions. */
+const TABLES = `
+  SELECT name FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'virtual')
+    AND name NOT IN ('change', 'sqlite_schema') ORDER BY name`
+const KEY_COLUMNS = 'SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk'
 
 /**
  * Sha256 in hexadecimal digits of each table; two replicas that differ do so in the tables named here. Change
  * events count from log index `changesFrom` on, which both must still keep.
  */
-export function tableHashes(db: Db, changesFrom: number): Record<TableName, string> {
-  const hashes: Partial<Record<TableName, string>> = {}
-  for (const [table, sql] of Object.entries(TABLES) as [keyof typeof TABLES, string][]) {
+export function tableHashes(db: Db, changesFrom: number): Record<string, string> {
+  const hashes: Record<string, string> = {}
+  for (const table of db.prepare<[], string>(TABLES).pluck().all()) {
+    const key = db.prepare<[string], string>(KEY_COLUMNS).pluck().all(table)
+    const sql = `SELECT * FROM ${table} ORDER BY ${key.join(', ') || 'rowid'}`
     const hash = createHash('sha256')
     for (const row of db.prepare<[], unknown[]>(sql).raw().iterate()) hash.update(pack(row))
     hashes[table] = hash.digest('hex')
@@ -42,7 +29,7 @@ export function tableHashes(db: Db, changesFrom: number): Record<TableName, stri
   const change = createHash('sha256')
   addChanges(db, changesFrom, change)
   hashes.change = change.digest('hex')
-  return hashes as Record<TableName, string>
+  return hashes
 }
 
 /** Sha256 in hexadecimal digits over every table. */

@@ -3,6 +3,7 @@
  * all in one SQLite transaction that the replica opens and commits. Operations get a `Tx` and nothing else.
  */
 
+import type { Person } from '@hopbine/common/protocol/session.ts'
 import { type Change, ChangeFeed, type ChangeKeep } from './change-feed.ts'
 import type { Db } from './database.ts'
 import type { DirectoryTable } from './directory-table.ts'
@@ -19,6 +20,7 @@ import { EntryTable } from './tables/entry-table.ts'
 import { LeaderNotes } from './tables/leader-notes.ts'
 import { MetaRow } from './tables/meta-row.ts'
 import { XattrTable } from './tables/xattr-table.ts'
+import { type TenancyTables, tenancyTables } from './tenancy/tables.ts'
 
 /** Memory for kept listings, in bytes. */
 const LISTING_BYTES = 32 * 1024 * 1024
@@ -28,6 +30,7 @@ export interface CommandContext {
   readonly user: string
   readonly groups: readonly string[]
   readonly superuser: boolean
+  readonly person?: Person | undefined
   readonly clientId: string
   /** Log index of the entry. */
   readonly index: number
@@ -64,6 +67,9 @@ export class Tx {
   readonly db: Db
   /** Told of each change when a command makes it; for soft state only, which changes nothing here. */
   readonly watchers = new Set<ChangeWatcher>()
+  /** Told like a watcher, but on every replica: what it writes is state. */
+  auditor: ChangeWatcher | undefined
+  #tenancy: TenancyTables | undefined
 
   constructor(db: Db, keep: ChangeKeep) {
     this.db = db
@@ -89,10 +95,22 @@ export class Tx {
     this.feed = new ChangeFeed(db, keep)
   }
 
+  /** Prepared at first use: a filesystem without projects does not pay for them. */
+  get tenancy(): TenancyTables {
+    this.#tenancy ??= tenancyTables(this.db)
+    return this.#tenancy
+  }
+
+  /** What somebody may read or write has changed: block capabilities that were given out are void. */
+  rightsChanged(): void {
+    this.meta.raiseCapabilityEpoch()
+  }
+
   /** Tells the change feed what the current command did. */
   changed(context: CommandContext, change: Change): void {
     this.feed.add(context.index, context.seconds, context.nanos, context.user, change)
     for (const watcher of this.watchers) watcher.changed(change, context)
+    this.auditor?.changed(change, context)
   }
 
   /**

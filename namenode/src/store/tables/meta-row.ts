@@ -55,6 +55,10 @@ export class MetaRow {
     return this.#capabilityEpoch
   }
 
+  raiseCapabilityEpoch(): void {
+    this.#capabilityEpoch += 1
+  }
+
   /** A command used this id: no later one may. */
   used(id: number): void {
     this.#nextSequence = Math.max(this.#nextSequence, sequenceOf(id) + 1)
