@@ -222,6 +222,16 @@ export const ERRORS = {
     'never',
     'The block capability is missing, wrong or expired.',
   ),
+  OFFSET_MISMATCH: row(70, 'EINVAL', 409, 'IOException', 'never', 'The file does not end at that offset.'),
+  CHECKSUM_MISMATCH: row(
+    71,
+    'EBADMSG',
+    460,
+    'ChecksumException',
+    'never',
+    'The bytes received do not have the stated checksum; send them again.',
+  ),
+  BAD_RANGE: row(72, 'EINVAL', 416, 'EOFException', 'never', 'The range lies beyond the end of the file.'),
   INTERNAL: row(37, 'EIO', 500, 'IOException', 'never', 'The server met a defect and says so in its log.'),
   NO_ATTRIBUTE: row(39, 'ENODATA', 404, 'IOException', 'never', 'The inode has no such extended attribute.'),
   TOO_MANY_LINKS: row(

@@ -6,6 +6,7 @@
 import { bytes, flag, int, list, nothing, optional, record, text, u8, u16, u32 } from '../wire/codec.ts'
 import { ACL_METHODS } from './acl.ts'
 import { type Method, method } from './method.ts'
+import { splice } from './splice.ts'
 import { changeEvent, contentSummary, extent, fileStatus, locatedBlock } from './types.ts'
 
 const statusAnswer = record({ status: fileStatus })
@@ -359,6 +360,7 @@ export const METADATA_METHODS: readonly Method<unknown, unknown>[] = [
   createUnnamed,
   releaseOrphans,
   punch,
+  splice,
   setXattr,
   getXattr,
   listXattrs,

@@ -122,6 +122,7 @@ const KNOWN: Record<string, string> = {
   readActivities: 'f67f9d7a8e14',
   recordAudit: '73b9bcdda05a',
   auditHead: '6aa504f3375f',
+  splice: '748ed5e7f21e',
   registerDatanode: 'abf6c82d9406',
   heartbeat: 'b6745c3326a2',
   confirmTombstones: 'a9fefd9784ba',

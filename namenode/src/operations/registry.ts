@@ -50,6 +50,7 @@ import { setQuota } from './set-quota.ts'
 import { setReplication } from './set-replication.ts'
 import { setXattr } from './set-xattr.ts'
 import { sparseBlocks } from './sparse-blocks.ts'
+import { splice } from './splice.ts'
 import { stat } from './stat.ts'
 import { statfs } from './statfs.ts'
 import { symlink } from './symlink.ts'
@@ -98,6 +99,7 @@ const WRITES: readonly WriteOperation[] = [
   createUnnamed,
   releaseOrphans,
   punch,
+  splice,
   setXattr,
   removeXattr,
   setAcl,

@@ -139,6 +139,7 @@ export class BlockTable {
   readonly #get
   readonly #insert
   readonly #addLive
+  readonly #handOver
   readonly #delete
   readonly #unused
   readonly #ofInode
@@ -153,6 +154,7 @@ export class BlockTable {
     this.#addLive = db.prepare(
       'UPDATE block SET live_bytes = live_bytes + ?, length = max(length, ?) WHERE id = ?',
     )
+    this.#handOver = db.prepare('UPDATE block SET inode_id = ? WHERE inode_id = ?')
     this.#delete = db.prepare('DELETE FROM block WHERE id = ?')
     this.#unused = db
       .prepare<[number, number], number>(
@@ -193,6 +195,11 @@ export class BlockTable {
 
   delete(id: number): void {
     this.#delete.run(id)
+  }
+
+  /** All blocks of one file become another's. */
+  handOver(fromInodeId: number, toInodeId: number): void {
+    this.#handOver.run(toInodeId, fromInodeId)
   }
 
   /** Blocks of a file that no extent points into. */
