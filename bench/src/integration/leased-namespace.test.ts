@@ -6,10 +6,15 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectSession } from '@hopbine/client/fs/find-server.ts'
+import { LeaseClock } from '@hopbine/client/leases/lease-clock.ts'
+import { LeaseCounters } from '@hopbine/client/leases/lease-counters.ts'
+import { LeaseKeeper } from '@hopbine/client/leases/lease-keeper.ts'
 import { LeasedNamespace } from '@hopbine/client/leases/leased-namespace.ts'
+import { Tenure } from '@hopbine/client/leases/tenure.ts'
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { makeLogger } from '@hopbine/common/base/log.ts'
-import { fsck } from '@hopbine/common/protocol/cluster.ts'
+import { status as clusterStatus, fsck } from '@hopbine/common/protocol/cluster.ts'
+import { attachQueue } from '@hopbine/common/protocol/directory-leases.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import {
   abandon,
@@ -415,6 +420,47 @@ t.test('below quotas, every answer is the one that the namenode gives, at the li
       await field.close()
     }
   }
+})
+
+t.test('a recall that crossed the release does not end the next lease of that directory', async t => {
+  const field = await Field.open(0)
+  const rpc = await connectSession({ home: field.cluster.home })
+  const counters = new LeaseCounters()
+  const tenure = await Tenure.open({
+    rpc,
+    clientId: rpc.clientId,
+    journalPath: join(field.cluster.home, 'run', 'crossed.journal'),
+    owner: '',
+    self: { user: 'root', groups: ['root'], superuser: true, key: '' },
+    counters,
+    clock: new LeaseClock(),
+    isOpenForWriting: undefined,
+  })
+  t.teardown(async () => {
+    await tenure.close()
+    rpc.close()
+    await field.close()
+  })
+  await rpc.call(attachQueue, { queueId: tenure.queueId })
+  const keeper = new LeaseKeeper({ tenure, rpc, counters, idleMs: undefined })
+  keeper.recall(field.tested.ids)
+  t.ok(await keeper.acquireAll(field.tested.ids))
+  await tenure.queue.sync()
+  t.equal((await rpc.call(clusterStatus, {})).leases.held, 1, 'the namenode knows of it, too')
+})
+
+t.test('a file is saved whose directory the namenode moved while it was written', async t => {
+  const field = await Field.open(1)
+  t.teardown(() => field.close())
+  const { leased } = field.sessions[0] as Field['sessions'][number]
+  // No leased directory lies above both places, so the namenode decides.
+  const [from, to] = [field.tested.path(0, 'd'), field.reference.path(0, 'd')]
+  const directory = await leased.call(mkdir, { path: from, mode: 0o755, umask: 0 })
+  const kept = { mode: 0o644, ifExists: 0, createParents: false, replication: 0, blockSize: 0, stays: true }
+  const { status } = await leased.call(create, { path: `${inodePath(directory.status.id)}/f`, ...kept })
+  await leased.call(rename, { from, to, mode: 0 })
+  await leased.call(complete, { inodeId: status.id, extents: [], size: 3, inline: Buffer.from('new') })
+  t.equal((await field.plain.call(stat, { path: '/plain/d/f', followLast: false })).status.size, 3)
 })
 
 function bare(answer: unknown): unknown {

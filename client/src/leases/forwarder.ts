@@ -320,12 +320,12 @@ export class Forwarder {
     }
   }
 
-  /** A file that goes where it is not known here any more is open at the namenode from now on. */
+  /** Files that go out of sight, alone or with their directory, are open at the namenode from now on. */
   async #openWritten({ names }: Footprint): Promise<void> {
-    for (const { id, name } of names) {
-      const inode = this.#tenure.overlay.directories.get(id)?.entries.get(name)
-      if (inode?.isOpenHere) await this.#keeper.upgrade(inode)
-    }
+    const { directories } = this.#tenure.overlay
+    const moved = names.flatMap(({ id, name }) => directories.get(id)?.entries.get(name) ?? [])
+    const inodes = moved.flatMap(inode => [inode, ...(inode.directory?.entries.values() ?? [])])
+    for (const inode of inodes) if (inode.isOpenHere) await this.#keeper.upgrade(inode)
   }
 
   /** What cannot be looked at again is not known any more, and given back. */

@@ -37,6 +37,8 @@ export class LeaseKeeper {
   readonly #recalledEarly = new Set<number>()
   /** When a directory that was refused may be asked for again, by the monotonic clock. */
   readonly #refusedUntil = new Map<number, number>()
+  /** Ticket of the last release that was queued. */
+  #lastRelease = 0
   #makingRoom: Promise<void> | undefined
 
   constructor(parts: KeeperParts) {
@@ -59,7 +61,10 @@ export class LeaseKeeper {
   #acquire(inodeId: number): Promise<boolean> {
     let asked = this.#acquiring.get(inodeId)
     if (asked === undefined) {
-      asked = this.#ask(inodeId).finally(() => this.#acquiring.delete(inodeId))
+      asked = this.#ask(inodeId).finally(() => {
+        this.#acquiring.delete(inodeId)
+        this.#recalledEarly.delete(inodeId)
+      })
       this.#acquiring.set(inodeId, asked)
     }
     return asked
@@ -68,7 +73,8 @@ export class LeaseKeeper {
   async #ask(inodeId: number): Promise<boolean> {
     const { tenure, rpc, counters } = this.#parts
     const { inodes, removed } = tenure.overlay
-    const pending = inodes.get(inodeId)?.pending ?? removed.get(inodeId) ?? 0
+    // A release that the grant overtook would end the new lease behind our back.
+    const pending = Math.max(inodes.get(inodeId)?.pending ?? removed.get(inodeId) ?? 0, this.#lastRelease)
     try {
       if (!tenure.queue.isSettled(pending)) await tenure.queue.sync(pending)
     } catch (error) {
@@ -119,10 +125,15 @@ export class LeaseKeeper {
     void this.giveBack(held).then(() => counters.gaveBack(performance.now() - startedMs))
   }
 
-  /** The namenode has it as ours, and nobody here knows of it. */
+  /** Nobody here knows of it: the namenode has it as ours, or its recall has crossed our release. */
   #releaseUnknown(inodeId: number): void {
+    if (this.#parts.tenure.isOver) return
+    this.#release(inodeId)
+    void this.#committed(this.#lastRelease)
+  }
+
+  #release(inodeId: number): void {
     const { tenure } = this.#parts
-    if (tenure.isOver) return
     tenure.queue.add({
       method: releaseDirectory,
       request: { inodeId },
@@ -130,7 +141,7 @@ export class LeaseKeeper {
       time: tenure.time(),
       about: [],
     })
-    void this.#committed(tenure.queue.lastTicket)
+    this.#lastRelease = tenure.queue.lastTicket
   }
 
   /** Resolves when the directories are given back, or the queue has ended. Never rejects. */
@@ -157,14 +168,7 @@ export class LeaseKeeper {
     if (tenure.isOver) return
     for (const directory of directories) {
       // It may have been removed meanwhile by a change at the namenode.
-      if (tenure.overlay.directories.get(directory.id) !== directory) continue
-      tenure.queue.add({
-        method: releaseDirectory,
-        request: { inodeId: directory.id },
-        principal: tenure.self,
-        time: tenure.time(),
-        about: [],
-      })
+      if (tenure.overlay.directories.get(directory.id) === directory) this.#release(directory.id)
     }
     await this.#committed(tenure.queue.lastTicket)
     if (tenure.isOver) return

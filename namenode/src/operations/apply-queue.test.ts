@@ -245,7 +245,7 @@ t.test('a directory goes back in the order of the queue', t => {
   queue.apply(queue.create(top, 'f', 'x'), queue.release(top), queue.release(top))
   t.equal(shard.state.leases.count, 0)
   t.match(second.acquire(top), { granted: true, entries: [{ name: 'f', size: 1 }] })
-  t.match(queue.send([queue.release(top)]), { failed: { code: ERRORS.LEASE_LOST.wire } })
+  t.equal(queue.send([queue.release(top)]).failed, undefined, 'a recall may cross the release')
   second.apply(second.remove(top, 'f'))
   t.same(operator.names('/top'), [])
   shard.verify()

@@ -23,6 +23,7 @@ import { giveIds } from './give-ids.ts'
 import { mkdir } from './mkdir.ts'
 import { write } from './operation.ts'
 import { prepareQueued, type QueuedCommand, queuedCommand, requireQueuedLeases } from './queued-operations.ts'
+import { releaseDirectory } from './release-directory.ts'
 
 /** Callers that one batch may speak for. */
 const PRINCIPALS_MAX = 4096
@@ -132,7 +133,8 @@ function applyOne(
   try {
     requireQueuedLeases(tx, queue, queued)
     if (operation === mkdir) requireBirth(queue)
-    operation.apply(tx, { user, groups, superuser, clientId, index, seconds, nanos }, body)
+    const own = { user, groups, superuser, clientId, index, seconds, nanos }
+    if (!isGivenBack(tx, queue, queued)) operation.apply(tx, own, body)
   } catch (error) {
     if (!isFsError(error)) throw error
     return failureOf(error)
@@ -143,6 +145,14 @@ function applyOne(
   queue.nanos = nanos
   tx.leases.markDirty(queue)
   return undefined
+}
+
+/**
+ * A release of what the queue does not hold, and another may by now: the directory was removed, or a recall
+ * crossed the first release and was answered with a second.
+ */
+function isGivenBack(tx: Tx, queue: LeaseQueue, { operation, body }: QueuedCommand): boolean {
+  return operation === releaseDirectory && tx.leases.holderOf((body as { inodeId: number }).inodeId) !== queue
 }
 
 function requireBirth(queue: LeaseQueue): void {

@@ -135,10 +135,8 @@ const ROWS: readonly Row[] = [
   {
     operation: releaseDirectory,
     makes: false,
-    // It may have gone before, with the directory itself.
-    requireLeases(tx, queue, { inodeId }) {
-      if (tx.leases.holderOf(inodeId) !== undefined) requireHeld(tx, queue, inodeId)
-    },
+    // A batch passes over the release of what its queue does not hold.
+    requireLeases: () => undefined,
   },
 ]
 
