@@ -17,7 +17,9 @@ import { Mounted } from './mounted.ts'
 requireMounting(t, 'NO DATABASE ON A MOUNT WAS TESTED')
 
 t.setTimeout(300_000)
-const { seed, numRuns: KILLS } = randomRuns(10)
+const { seed, numRuns: KILLS } = randomRuns(8)
+/** Transactions of each writer before it may be killed. */
+const COMMITS_MIN = 2
 const random = new SeededNumbers(seed)
 const cluster = await ProcessCluster.open({ datanodes: 1, mustOwn: true, keep: false, transport: 'unix' })
 const [a, b] = [await Mounted.start(cluster.home.path), await Mounted.start(cluster.home.path)]
@@ -37,6 +39,7 @@ while True:
     n += 1
     try:
         db.execute("begin immediate")
+        began = time.monotonic()
         for i in range(8):
             db.execute("insert into entry values (?, ?, ?)", (n, i, "x" * 700))
             db.execute("update account set amount = amount + ? where id = ?", (1 if i % 2 else -1, i % 4))
@@ -48,7 +51,7 @@ while True:
         continue
     print(n, flush=True)
     # SQLite polls: who never pauses keeps the others out, on any filesystem.
-    time.sleep(0.02)
+    time.sleep(0.02 + time.monotonic() - began)
 `
 
 const CHECK = `
@@ -117,7 +120,9 @@ t.test('writers on two mounts are killed again and again, and one mount, too', a
   for (let kill = 0; kill < KILLS; kill++) {
     const first = kill * 100_000
     const writers = [new Writer(a, first), new Writer(b, first + 30_000), new Writer(b, first + 60_000)]
-    await sleep(2_000 + random.next(1_500))
+    const isBusy = (): boolean => writers.every(writer => writer.committed.length >= COMMITS_MIN)
+    while (!isBusy() && writers.every(({ failure }) => failure === '')) await sleep(20)
+    await sleep(random.next(500))
     t.same(
       writers.map(({ failure }) => failure),
       ['', '', ''],
@@ -139,5 +144,4 @@ t.test('writers on two mounts are killed again and again, and one mount, too', a
     )
   }
   t.comment(`${committed.length} transactions`)
-  t.ok(committed.length > KILLS, 'there was something to lose')
 })

@@ -30,6 +30,8 @@ export function mountHindrance(): string | undefined {
 }
 
 export interface MountFigures {
+  /** Requests of the kernel that wait for their answer. */
+  readonly inFlight: number
   readonly operations: Readonly<Record<string, { readonly count: number }>>
   /** Inodes and names that the kernel was told to forget, and how often it was too busy for one name. */
   readonly invalidations: { readonly inodes: number; readonly names: number; readonly epochs: number }

@@ -170,3 +170,9 @@ export class LeasedFile {
     return Math.max(this.status.size, last === undefined ? 0 : last.offset + last.length)
   }
 }
+
+/** Whether nobody can have written a file between two looks at its attributes. */
+export function isSameContent(one: FileStatus, other: FileStatus): boolean {
+  const isSameChange = one.ctime === other.ctime && one.ctimeNs === other.ctimeNs
+  return isSameChange && one.size === other.size && one.mtime === other.mtime && one.mtimeNs === other.mtimeNs
+}

@@ -15,7 +15,7 @@ import { checkRange } from './check-range.ts'
 import { ExtentList } from './extents.ts'
 import { FileMap } from './file-map.ts'
 import { GatheredWrites } from './gathered-writes.ts'
-import { LeasedFile } from './leased-file.ts'
+import { isSameContent, LeasedFile } from './leased-file.ts'
 import type { CallOptions } from './options.ts'
 import { readInto } from './read-range.ts'
 import { readInline } from './sequential-writer.ts'
@@ -29,6 +29,8 @@ const NO_BYTES = new Uint8Array(0)
 
 export class RandomWriter {
   readonly inodeId: number
+  /** Attributes of the content that it went on from: all that changed since was written here. */
+  base: WireStatus
   readonly #session: Session
   readonly #stop = new AbortController()
   /** Everything that changes blocks, extents or the lease. */
@@ -51,6 +53,7 @@ export class RandomWriter {
     this.#session = session
     this.#lease = lease
     this.#status = lease.status
+    this.base = lease.status
     this.#size = lease.status.size
     this.inodeId = lease.inodeId
     this.#gathered = new GatheredWrites(session.blocks.buffers)
@@ -80,6 +83,11 @@ export class RandomWriter {
   /** Bytes of the file with everything written. */
   get size(): number {
     return this.#size
+  }
+
+  /** It has saved everything and holds no lease: others may have written since. */
+  get isResting(): boolean {
+    return this.#lease === undefined && this.#small?.isDirty === false
   }
 
   /** Memory that its content takes, in bytes, without what is on its way in streams. */
@@ -154,9 +162,7 @@ export class RandomWriter {
     return true
   }
 
-  /**
-   * Fills `target` from `position` on, also with what was just written; returns how many bytes there were.
-   */
+  /** Fills `target` from `position` on, also with what was just written; returns how many bytes. */
   async read(target: Buffer, position: number, call: CallOptions): Promise<number> {
     this.#check()
     checkRange(position, target.length)
@@ -244,6 +250,7 @@ export class RandomWriter {
   async #load(call: CallOptions): Promise<void> {
     const { status } = this.#leased()
     this.#status = status
+    this.base = status
     this.#size = status.size
     const isInline = (status.flags & FLAG.inline) !== 0
     if (!isInline && status.size > 0) return
@@ -252,10 +259,7 @@ export class RandomWriter {
     else this.#gathered.write(0, content)
   }
 
-  /**
-   * A small file that was synced gave its lease back; it is taken again, and with it what others wrote
-   * meanwhile.
-   */
+  /** A small file that was synced takes its lease again, and with it what others wrote meanwhile. */
   async #leaseAgain(call: CallOptions): Promise<void> {
     if (this.#lease !== undefined) return
     const known = this.#status
@@ -285,10 +289,7 @@ export class RandomWriter {
     if (small.length > 0) this.#gathered.write(0, small.bytes)
   }
 
-  /**
-   * Puts one gathering into the block, `durably` on the members' disks. After a failure the next flush begins
-   * with the same one.
-   */
+  /** Puts one gathering into the block, `durably` on the members' disks; after a failure, the same again. */
   async #flush(durably = false): Promise<void> {
     if (this.#gathered.isEmpty) return
     await this.#leaseAgain({})
@@ -393,8 +394,4 @@ export class RandomWriter {
   #check(): void {
     if (this.#isOver) throw new FsError('INVALID_ARGUMENT', 'the file is closed')
   }
-}
-
-function isSameContent(one: WireStatus, other: WireStatus): boolean {
-  return one.size === other.size && one.mtime === other.mtime && one.mtimeNs === other.mtimeNs
 }

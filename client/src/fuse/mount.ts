@@ -27,6 +27,7 @@ import { MountLocks } from './filesystem/mount-locks.ts'
 import { MountService } from './filesystem/mount-service.ts'
 import { NodeTable } from './filesystem/node-table.ts'
 import { OpenInodes } from './filesystem/open-inodes.ts'
+import { watchDeath } from './session/death-watch.ts'
 import { Device, type ReaderKind } from './session/device.ts'
 import { hasEventLoopReader } from './session/event-loop-reader.ts'
 import { mountDevice, prepareMountPoint, setReadAhead, unmountSoon } from './session/mount-point.ts'
@@ -273,8 +274,7 @@ async function startSession(
     session.ended.catch(() => undefined)
     session.agreed.catch(() => undefined)
     context.counters = session.counters
-    context.notify = message => void device.write([message])
-    context.notifyInPool = message => device.writeInPool(message)
+    context.device = device
     const { rpc, nodes, cache } = context.parts
     const invalidator = new Invalidator({ rpc, nodes, cache, device })
     // Before the kernel asks anything: the namenode remembers only what it tells from then on.
@@ -285,10 +285,12 @@ async function startSession(
     session.start()
     await session.agreed
     await setReadAhead(directory, READ_AHEAD_KIB)
+    const endWatch = await watchDeath(directory, logger)
     return {
       session,
       invalidator,
       close: async farewellMs => {
+        endWatch()
         device.close()
         const farewells = [context.parts.locks.session.end()]
         if (cache.cacheMs > 0) farewells.push(invalidator.end())

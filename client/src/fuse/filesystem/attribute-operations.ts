@@ -20,14 +20,23 @@ import { whileLeased } from './while-leased.ts'
 const ROOM_BLOCK_BYTES = 4096
 
 /** The kernel has checked the path; attributes are no secret of those who hold a handle. */
-export function getAttributes(
-  context: MountContext,
-  { header }: RequestOf<'getattr'>,
-): Reply | Promise<Reply> {
+export function getAttributes(context: MountContext, request: RequestOf<'getattr'>): Reply | Promise<Reply> {
+  const { header } = request
   const stamp = context.parts.cache.stamp()
   return after(currentStatus(context, header.nodeId), status =>
-    after(context.dropPages(status), () => attributesReply(context, header.unique, status, stamp)),
+    after(renewPages(context, request, status), () => attributesReply(context, header.unique, status, stamp)),
   )
+}
+
+/** Who asks through a handle is about to read. Others get attributes without a lifetime meanwhile. */
+function renewPages(
+  { parts: { nodes } }: MountContext,
+  { header, body }: RequestOf<'getattr'>,
+  status: WireStatus,
+): Promise<void> | undefined {
+  const file = nodes.openFile(status.id)
+  if (body.handle === undefined || file === undefined || !file.hasOldPages(status)) return undefined
+  return file.pages.renew(file.contentOf(status), header.pid, file)
 }
 
 /** A request to set attributes, on its way through the steps below. */
@@ -231,7 +240,7 @@ function currentStatus(context: MountContext, nodeId: number): WireStatus | Prom
 }
 
 function attributesReply(context: MountContext, unique: number, status: WireStatus, stamp: Stamp): Reply {
-  const lifetimeMs = context.parts.cache.attributesMs(stamp, status.id)
+  const lifetimeMs = context.attributesMs(status, stamp)
   context.learnFlags(status, stamp)
   return reply(encodeAttributes(unique, context.attributes(status), lifetimeMs))
 }

@@ -66,7 +66,10 @@ export function readDirectoryPlus(
     context.forgetEntry(entry)
     return false
   })
-  return after(read, () => ({ parts: [page.finish()], undo }))
+  return after(read, () => {
+    context.parts.cache.tellListing(reader.inodeId)
+    return { parts: [page.finish()], undo }
+  })
 }
 
 export function releaseDirectory(context: MountContext, { header, body }: RequestOf<'releasedir'>): Reply {

@@ -15,6 +15,7 @@ import { withoutPrivileges } from './attribute-operations.ts'
 import { now } from './attributes.ts'
 import type { FileHandleRow } from './handle-table.ts'
 import type { Stamp } from './kernel-cache.ts'
+import { KernelPages } from './kernel-pages.ts'
 import type { MountContext } from './mount-context.ts'
 import { OpenFile } from './open-file.ts'
 import { versionOf } from './page-versions.ts'
@@ -61,8 +62,8 @@ async function openDeclared(context: MountContext, { header, body }: RequestOf<'
     if (map !== undefined && !row.file.hasWriter) row.file.useMap(map, stamp)
     if (body.openFlags & OPEN_KILL_PRIVILEGES) await withoutPrivileges(context, header, status)
     if (flags & O_TRUNC) await row.file.truncate(0, 'through-writer')
-    const caching = (await isShared(row)) ? OPEN_FLAG.directIo : cacheFlags(context, status, flags)
-    const handle = context.parts.handles.add(row)
+    const caching = (await isShared(row)) ? OPEN_FLAG.directIo : cacheFlags(row.file, status, flags)
+    const handle = addHandle(context, row, caching)
     // Reads of pages that the kernel kept are not heard of: opening the file to read it stands for them.
     const isReadFromPages = map !== undefined && (caching & OPEN_FLAG.keepCache) !== 0
     if (isReadFromPages && row.file.isAccessDue) noteRead(context, row.file)
@@ -182,7 +183,7 @@ export function createReply(
   row: FileHandleRow,
   openFlags: number,
 ): Reply {
-  const handle = context.parts.handles.add(row)
+  const handle = addHandle(context, row, openFlags)
   return {
     parts: [encodeCreate(header.unique, entry, handle, openFlags)],
     undo: () => {
@@ -192,9 +193,16 @@ export function createReply(
   }
 }
 
+function addHandle(context: MountContext, row: FileHandleRow, openFlags: number): number {
+  const isReadable = !row.isWritable || row.isShared !== undefined
+  if (isReadable && (openFlags & OPEN_FLAG.directIo) === 0) row.file.pages.addReader()
+  return context.parts.handles.add(row)
+}
+
 export async function readFile(context: MountContext, { header, body }: RequestOf<'read'>): Promise<Reply> {
   const { file } = context.parts.handles.file(body.handle)
   const { buffers } = context.parts.session.blocks
+  file.pages.noteRead()
   const memory = buffers.take(body.size)
   // After a failure bytes may still be landing in the memory: it is left to the garbage collector then.
   const length = await file.read(memory.subarray(0, body.size), body.offset)
@@ -291,7 +299,9 @@ export function takeHandle(
   const { nodes, session, cache } = context.parts
   let file = nodes.openFile(status.id)
   if (file === undefined) {
-    file = new OpenFile(session, cache, status)
+    const content = { version: versionOf(status), size: status.size }
+    const pages = new KernelPages(context.pageNotifier, status.id, content, nodes.node(status.id).pages)
+    file = new OpenFile(session, cache, status, pages)
     nodes.setOpen(status.id, file)
   }
   const isWritable = (flags & O_ACCESS_MODE) !== O_RDONLY
@@ -326,13 +336,9 @@ function closingFlags(context: MountContext, { isWritable, file }: FileHandleRow
 }
 
 /** Pages that the kernel holds stay good while the content is what it was when they were read. */
-function cacheFlags(context: MountContext, status: WireStatus, flags: number): number {
+function cacheFlags(file: OpenFile, status: WireStatus, flags: number): number {
   if (isDirect(flags)) return OPEN_FLAG.directIo
-  const { nodes } = context.parts
-  const node = nodes.node(status.id)
-  const isSame = node.pages === versionOf(status) || nodes.openFile(status.id)?.hasWriter === true
-  node.setPages(status)
-  return isSame ? OPEN_FLAG.keepCache : 0
+  return file.pages.kept === file.contentOf(status).version ? OPEN_FLAG.keepCache : 0
 }
 
 function dropHandle(context: MountContext, handle: number): void | Promise<void> {
@@ -360,5 +366,7 @@ function gone(context: MountContext, { file, isShared }: FileHandleRow): void {
   const { nodes, locks } = context.parts
   context.writeMemory.note(file)
   if (isShared !== undefined) locks.session.opens.close(file.inodeId)
-  if (file.handles === 0 && nodes.openFile(file.inodeId) === file) nodes.setClosed(file.inodeId)
+  if (file.handles > 0 || nodes.openFile(file.inodeId) !== file) return
+  nodes.node(file.inodeId).pages = file.pages.kept
+  nodes.setClosed(file.inodeId)
 }

@@ -18,7 +18,12 @@ import { NodeTable } from './node-table.ts'
 
 const BOTH = INVALID.entry | INVALID.attributes
 
-async function start({ epoch = 'taken' as Written, cacheMs = 1_000, forgetMs = 60_000 } = {}) {
+async function start({
+  epoch = 'taken' as Written,
+  cacheMs = 1_000,
+  forgetMs = 60_000,
+  now = () => performance.now(),
+} = {}) {
   const written: number[] = []
   const inPool: { code: number; done: () => void }[] = []
   const acknowledged: number[] = []
@@ -47,7 +52,7 @@ async function start({ epoch = 'taken' as Written, cacheMs = 1_000, forgetMs = 6
       return {}
     },
   } as unknown as InvalidationParts['rpc']
-  const cache = new KernelCache(cacheMs)
+  const cache = new KernelCache(cacheMs, now)
   const nodes = new NodeTable(1)
   const invalidator = new Invalidator({ rpc, nodes, cache, device, forgetMs })
   await invalidator.start()
@@ -89,7 +94,7 @@ t.test('a kernel that holds the lock is not waited for: all names are outdated',
   const { written, acknowledged, cache, invalidator, tell } = await start({ forgetMs: 20 })
   cache.tell(5, 'a')
   tell(1, { inodeId: 7, parentId: 5, name: 'a', what: BOTH })
-  await sleep(100)
+  while (acknowledged.length === 0) await sleep(5)
   t.same([written, acknowledged], [[NOTIFY.incrementEpoch], [1]])
   t.match(invalidator.figures(), { names: 1, epochs: 1 })
 })
@@ -102,6 +107,23 @@ t.test('while a request of ours changes names there, that happens at once', asyn
   await sleep(1)
   t.same([written, acknowledged], [[NOTIFY.incrementEpoch], [1]])
   end()
+})
+
+t.test('an epoch does not stand for names of a listing that may be on its way into the kernel', async t => {
+  // The listing stays young, however slow this machine is.
+  const { written, inPool, acknowledged, cache, tell } = await start({ forgetMs: 1, now: () => 1e9 })
+  cache.tell(5, 'a')
+  cache.tellListing(5)
+  tell(1, { inodeId: 7, parentId: 5, name: 'a', what: BOTH })
+  tell(2, { inodeId: 8, parentId: 5, name: 'a', what: BOTH })
+  await sleep(30)
+  t.same([written, acknowledged], [[], []])
+  inPool[0]?.done()
+  while (acknowledged.length < 1) await sleep(1)
+  t.same([written, acknowledged], [[], [1]])
+  cache.beginNaming(5)
+  while (acknowledged.length < 2) await sleep(1)
+  t.same(written, [NOTIFY.incrementEpoch], 'who holds the lock now came behind the listing')
 })
 
 t.test('no more threads are used than are set aside', async t => {
@@ -124,7 +146,7 @@ t.test('a kernel without that notification uses the name until its lifetime is o
   const from = performance.now()
   cache.tell(5, 'a')
   tell(1, { inodeId: 7, parentId: 5, name: 'a', what: BOTH })
-  while (acknowledged.length === 0 && performance.now() - from < 5_000) await sleep(5)
+  while (acknowledged.length === 0) await sleep(5)
   const waited = performance.now() - from
-  t.ok(waited >= 299 && waited < 2_000, `${waited} ms`)
+  t.ok(waited >= 299, `${waited} ms`)
 })

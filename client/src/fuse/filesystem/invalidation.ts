@@ -7,6 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isFsError } from '@hopbine/common/base/errors.ts'
+import { within } from '@hopbine/common/base/within.ts'
 import {
   acknowledgeInvalidations,
   declareCaching,
@@ -95,12 +96,17 @@ export class Invalidator {
   /** At once, or later where the kernel must be waited for. */
   #apply({ inodeId, parentId, name, what }: Invalidation): Promise<void> | undefined {
     this.#forgetAttributes(inodeId)
-    if ((what & INVALID.entry) === 0) return undefined
+    if ((what & INVALID.entry) === 0) return what & INVALID.content ? this.#dropPages(inodeId) : undefined
     this.#forgetAttributes(parentId)
     return this.#forgetName(parentId, name)
   }
 
-  /** The kernel asks for attributes before it uses its pages, so those need no word of their own. */
+  /** Pages of a file that is not open are looked at by its next open. */
+  #dropPages(inodeId: number): Promise<void> | undefined {
+    const pages = this.#parts.nodes.openFile(inodeId)?.pages
+    return pages?.hasReaders ? pages.drop() : undefined
+  }
+
   #forgetAttributes(inodeId: number): void {
     const { nodes, device } = this.#parts
     const nodeId = nodes.nodeIdOf(inodeId)
@@ -122,8 +128,7 @@ export class Invalidator {
     const isFree = this.#forgetting < FORGETTING_MAX
     const message = encodeInvalidateEntry(nodes.nodeIdOf(parentId), name)
     const forgotten = isFree ? this.#inPool(message) : undefined
-    if (forgotten === undefined || cache.isNaming(parentId)) return this.#outdate(untilMs)
-    return this.#unlessSlow(forgotten, untilMs)
+    return this.#untilUnused(parentId, forgotten, untilMs)
   }
 
   async #inPool(message: Buffer): Promise<void> {
@@ -135,14 +140,19 @@ export class Invalidator {
     }
   }
 
-  async #unlessSlow(forgotten: Promise<void>, untilMs: number): Promise<void> {
-    let timer: NodeJS.Timeout | undefined
-    const slow = new Promise<'slow'>(resolve => {
-      timer = setTimeout(() => resolve('slow'), this.#parts.forgetMs ?? FORGET_MS)
-    })
-    const first = await Promise.race([forgotten, slow])
-    clearTimeout(timer)
-    if (first === 'slow') await this.#outdate(untilMs)
+  /**
+   * Names of a listing get the epoch of the moment at which the kernel takes them over, so a new epoch does
+   * not end those that are still on their way. None is while a request of ours holds the directory's lock.
+   */
+  async #untilUnused(parentId: number, forgotten: Promise<void> | undefined, untilMs: number): Promise<void> {
+    const { cache, forgetMs = FORGET_MS } = this.#parts
+    const listedUntilMs = cache.listedUntilMs(parentId)
+    while (!cache.isNaming(parentId)) {
+      if (forgotten !== undefined && (await within(forgotten, forgetMs))) return
+      if (performance.now() >= listedUntilMs) break
+      if (forgotten === undefined) await sleep(forgetMs)
+    }
+    await this.#outdate(untilMs)
   }
 
   /** The kernel looks every name up anew; one that cannot be told so stops using the name by itself. */

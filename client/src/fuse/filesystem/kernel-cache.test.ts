@@ -48,18 +48,18 @@ t.test('only names that the kernel was told lately must be forgotten', async t =
   const { cache, clock } = cacheAt(5_000)
   t.equal(cache.toldUntilMs(1, 'a'), 0)
   cache.entryMs(cache.stamp(), 1, 'a')
-  t.equal(cache.toldUntilMs(1, 'a'), 6_150)
+  t.equal(cache.toldUntilMs(1, 'a'), 7_000)
   t.equal(cache.toldUntilMs(1, 'b'), 0)
   for (let step = 0; step < 9; step++) {
     clock.nowMs += 100
     cache.tell(2, String(step))
-    t.equal(cache.toldUntilMs(1, 'a'), 6_150)
+    t.equal(cache.toldUntilMs(1, 'a'), 7_000)
   }
-  clock.nowMs = 6_150
+  clock.nowMs = 7_000
   t.equal(cache.toldUntilMs(1, 'a'), 0)
   clock.nowMs = 9_000
   for (let i = 0; i < 140_000; i++) cache.tell(2, String(i))
-  t.equal(cache.toldUntilMs(3, 'any'), 10_150, 'more than it can remember')
+  t.equal(cache.toldUntilMs(3, 'any'), 11_000, 'more than it can remember')
   clock.nowMs = 12_000
   t.equal(cache.toldUntilMs(3, 'any'), 0)
 })

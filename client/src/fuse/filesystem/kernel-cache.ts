@@ -4,15 +4,17 @@
  * It remembers the names that the kernel was told lately, so that it need not be told of changes to others.
  * Pure: it looks at the clock and nothing else.
  */
-import { CACHE_DRIFT_MS, INVALID, type Invalidation } from '@hopbine/common/protocol/cache-interest.ts'
+import { INVALID, type Invalidation } from '@hopbine/common/protocol/cache-interest.ts'
 import { hashOfPlace } from './hashes.ts'
 import { ToldNames } from './told-names.ts'
 
 /**
  * The kernel counts a lifetime from when it reads the answer, in ticks: on a machine that is busy it uses a
- * name for so long more, at most, as the namenode allows for. In milliseconds.
+ * name for longer. So much is allowed for, in milliseconds: too much costs only a word to the kernel.
  */
-const LATE_MS = CACHE_DRIFT_MS
+const LATE_MS = 1_000
+/** Stands for a directory's listing among the names told; no entry is called so. */
+const LISTING = '/'
 
 /** A moment before a question: whatever is answered to it is at least as new. */
 export interface Stamp {
@@ -74,6 +76,16 @@ export class KernelCache {
   /** Until when the kernel may use a name, at the latest; 0 if it does not. */
   toldUntilMs(parentId: number, name: string): number {
     return this.#told.untilMs(hashOfPlace(parentId, name), this.#now())
+  }
+
+  /** The kernel is told a page of a directory's names with what they stand for. */
+  tellListing(directoryId: number): void {
+    this.tell(directoryId, LISTING, this.#now())
+  }
+
+  /** Until when the kernel may be taking such a page over; 0 if it is not. */
+  listedUntilMs(directoryId: number): number {
+    return this.toldUntilMs(directoryId, LISTING)
   }
 
   /** Others changed something. */

@@ -49,6 +49,8 @@ async function takeLock(context: MountContext, header: RequestHeader, ask: LockA
   const result = await locks.interruptible(header.unique, async signal =>
     locks.session.lock({ ...ask, signal }),
   )
+  // Another mount may have written under the lock.
+  if (result === 'granted') context.expire(header.nodeId)
   return answered(header, result)
 }
 

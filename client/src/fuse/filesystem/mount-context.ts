@@ -1,5 +1,4 @@
 /** What the operations of one mount share. It wires and counts; the operations decide. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
@@ -10,12 +9,14 @@ import { ROOT_NODE } from '../protocol/constants.ts'
 import { type Attributes, type Entry, encodeInvalidateInode } from '../protocol/encode.ts'
 import type { RequestHeader } from '../protocol/request.ts'
 import type { Counters } from '../session/counters.ts'
+import type { Device } from '../session/device.ts'
 import type { AccessTimes } from './access-times.ts'
 import { attributesOf } from './attributes.ts'
 import type { HandleTable } from './handle-table.ts'
 import { hashOfPlace } from './hashes.ts'
 import type { Identity } from './identity.ts'
 import type { KernelCache, Stamp } from './kernel-cache.ts'
+import { PageNotifier } from './kernel-pages.ts'
 import type { MountLocks } from './mount-locks.ts'
 import type { NodeTable } from './node-table.ts'
 import type { OpenInodes } from './open-inodes.ts'
@@ -41,8 +42,6 @@ export interface MountParts {
   readonly isOperator: boolean
 }
 
-/** How long the kernel may take to drop the pages of a file, in milliseconds. */
-const DROP_MS = 20
 /** Open inodes told with a removal; beyond it only those that are known by the name removed. */
 const OPEN_INODES_TOLD_MAX = 256
 
@@ -51,10 +50,9 @@ export class MountContext {
   readonly writeMemory = new WriteMemory()
   /** Set once the session with the kernel stands. */
   counters: Counters | undefined
-  /** Tells the kernel something that it did not ask. */
-  notify: ((message: Buffer) => void) | undefined
-  /** The same for what the kernel may have to wait for. */
-  notifyInPool: ((message: Buffer) => Promise<unknown>) | undefined
+  /** The same: for telling the kernel what it did not ask. */
+  device: Pick<Device, 'write' | 'writeInPool'> | undefined
+  readonly pageNotifier = new PageNotifier(async message => this.device?.writeInPool(message))
 
   constructor(parts: MountParts) {
     this.parts = parts
@@ -92,13 +90,17 @@ export class MountContext {
   attributes(status: WireStatus): Attributes {
     const { nodes, identity, accessTimes } = this.parts
     const node = nodes.find(status.id)
-    if (node !== undefined) {
-      node.told = versionOf(status)
-      // The kernel sees by itself that its pages are of another version.
-      if (node.pages !== NO_VERSION && !node.looksLikePages(status)) node.setPages(status)
-    }
-    const atime = accessTimes.shown(status)
-    return attributesOf(status, status.id, identity, nodes.openFile(status.id)?.overlay, atime)
+    if (node !== undefined) node.told = versionOf(status)
+    const file = nodes.openFile(status.id)
+    const attributes = attributesOf(status, status.id, identity, file?.overlay, accessTimes.shown(status))
+    file?.pages.noteSize(attributes.size)
+    return attributes
+  }
+
+  /** How long the kernel may use attributes, in milliseconds: not at all beside pages of other content. */
+  attributesMs(status: WireStatus, stamp: Stamp): number {
+    const { nodes, cache } = this.parts
+    return nodes.openFile(status.id)?.hasOldPages(status) ? 0 : cache.attributesMs(stamp, status.id)
   }
 
   /** Remembers FLAG bits that were asked for at `stamp`, unless a change has overtaken them. */
@@ -131,25 +133,18 @@ export class MountContext {
     const node = nodes.find(status.id)
     if (node === undefined || node.told === NO_VERSION || node.told === versionOf(status)) return
     node.told = NO_VERSION
-    this.notify?.(encodeInvalidateInode(nodes.nodeIdOf(status.id), -1, 0))
+    this.device?.write([encodeInvalidateInode(nodes.nodeIdOf(status.id), -1, 0)])
   }
 
   /**
-   * Before the kernel hears attributes that look like those of the pages it has, though the content is
-   * another, it forgets the pages. It may be busy with them; then it is not waited for for long.
+   * The kernel forgets attributes whose time is over. It counts that time from when the program that asked
+   * got to run again, which on a busy machine may be later than the namenode allows for.
    */
-  dropPages(status: WireStatus): Promise<unknown> | undefined {
-    const node = this.parts.nodes.find(status.id)
-    if (node === undefined || !this.#hasOtherPages(status)) return undefined
-    node.setPages(status)
-    const message = encodeInvalidateInode(this.parts.nodes.nodeIdOf(status.id), 0, 0)
-    return Promise.race([this.notifyInPool?.(message), sleep(DROP_MS)])
-  }
-
-  #hasOtherPages(status: WireStatus): boolean {
-    const open = this.parts.nodes.openFile(status.id)
-    if (open === undefined || open.hasWriter) return false
-    return this.parts.nodes.node(status.id).looksLikePages(status)
+  expire(nodeId: number): void {
+    const node = this.parts.nodes.find(this.parts.nodes.inodeOf(nodeId))
+    if (node === undefined || node.told === NO_VERSION || this.knownFlags(nodeId) !== undefined) return
+    node.told = NO_VERSION
+    this.device?.write([encodeInvalidateInode(nodeId, -1, 0)])
   }
 
   /** Saves what every open file has written. Throws the first failure after all were tried. */
@@ -212,8 +207,7 @@ export class MountContext {
     this.learnFlags(status, stamp)
     const lifetimes = {
       entryMs: cache.entryMs(stamp, nodes.inodeOf(parent), status.name),
-      // Asked again, they are answered when the pages are gone.
-      attributesMs: this.#hasOtherPages(status) ? 0 : cache.attributesMs(stamp, status.id),
+      attributesMs: this.attributesMs(status, stamp),
     }
     return { nodeId: nodes.nodeIdOf(status.id), attributes: this.attributes(status), lifetimes }
   }

@@ -22,7 +22,6 @@ export class NodeRows {
   place = new Float64Array(START_ROWS)
   told = new Float64Array(START_ROWS)
   pages = new Float64Array(START_ROWS)
-  seenPages = new Float64Array(START_ROWS)
   flags = new Uint32Array(START_ROWS)
   flagsAtMs = new Float64Array(START_ROWS)
 
@@ -67,7 +66,6 @@ export class NodeRows {
     this.place[row] = 0
     this.told[row] = 0
     this.pages[row] = 0
-    this.seenPages[row] = 0
     this.flags[row] = 0
     this.flagsAtMs[row] = 0
   }
@@ -114,7 +112,6 @@ export class NodeRows {
     this.place = packed(this.place, new Float64Array(capacity))
     this.told = packed(this.told, new Float64Array(capacity))
     this.pages = packed(this.pages, new Float64Array(capacity))
-    this.seenPages = packed(this.seenPages, new Float64Array(capacity))
     this.flags = packed(this.flags, new Uint32Array(capacity))
     this.flagsAtMs = packed(this.flagsAtMs, new Float64Array(capacity))
     this.#capacity = capacity

@@ -4,12 +4,10 @@
  * mount, which is node 1.
  */
 import { assert } from '@hopbine/common/base/assert.ts'
-import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import { ROOT_NODE } from '../protocol/constants.ts'
 import { NodeRows } from './node-rows.ts'
 import type { OpenFile } from './open-file.ts'
 import type { OpenInodes } from './open-inodes.ts'
-import { seenVersionOf, versionOf } from './page-versions.ts'
 
 /** One inode as long as nothing else is remembered or forgotten: what is held longer may be another's. */
 export class Node {
@@ -34,20 +32,13 @@ export class Node {
     this.#rows.told[this.#row] = version
   }
 
-  /** Content version of the pages that the kernel may hold, or NO_VERSION. */
+  /** Content version of the pages that the kernel may hold since the last close, or NO_VERSION. */
   get pages(): number {
     return this.#rows.pages[this.#row] as number
   }
 
-  /** The kernel takes pages of this one for pages of that version that looks like it. */
-  looksLikePages(status: WireStatus): boolean {
-    return this.pages !== versionOf(status) && this.#rows.seenPages[this.#row] === seenVersionOf(status)
-  }
-
-  /** The kernel reads pages of this version from now on. */
-  setPages(status: WireStatus): void {
-    this.#rows.pages[this.#row] = versionOf(status)
-    this.#rows.seenPages[this.#row] = seenVersionOf(status)
+  set pages(version: number) {
+    this.#rows.pages[this.#row] = version
   }
 
   /** FLAG bits as heard last. */

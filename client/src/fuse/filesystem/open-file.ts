@@ -17,6 +17,8 @@ import type { Session } from '../../fs/session.ts'
 import type { KernelTime } from '../protocol/request.ts'
 import { now, type Overlay } from './attributes.ts'
 import type { KernelCache, Stamp } from './kernel-cache.ts'
+import type { Content, KernelPages } from './kernel-pages.ts'
+import { versionOf } from './page-versions.ts'
 import { whileLeased } from './while-leased.ts'
 
 /** Codes of a file that was removed, so that there is nothing left to save into. */
@@ -24,6 +26,7 @@ const GONE_CODES = ['LEASE_LOST', 'STALE', 'NOT_FOUND'] as const
 
 export class OpenFile {
   readonly inodeId: number
+  readonly pages: KernelPages
   /** Permission bits and group as known last, for clearing set-uid bits at the first write. */
   mode: number
   group: string
@@ -42,12 +45,14 @@ export class OpenFile {
   /** From before the map was asked for. */
   #mapStamp: Stamp
   #changed: KernelTime | undefined
+  #writes = 0
   /** Ends what lets the namenode know that we live: inodes without a name are kept for those who do. */
   readonly #endOpen: () => void
   /** Set when the last name is gone: the namenode keeps the inode until it is released. */
   #endOrphan: (() => void) | undefined
 
-  constructor(session: Session, cache: KernelCache, status: WireStatus) {
+  constructor(session: Session, cache: KernelCache, status: WireStatus, pages: KernelPages) {
+    this.pages = pages
     this.#session = session
     this.#cache = cache
     this.#mapStamp = cache.stamp()
@@ -66,7 +71,27 @@ export class OpenFile {
   }
 
   get hasWriter(): boolean {
-    return this.#writer !== undefined
+    return this.#activeWriter !== undefined
+  }
+
+  /** The writer while it knows the content better than the namenode. */
+  get #activeWriter(): RandomWriter | undefined {
+    return this.#writer?.isResting === false ? this.#writer : undefined
+  }
+
+  /**
+   * The content, given the newest attributes. What is written here makes no new version: the kernel saw it.
+   */
+  contentOf(status: WireStatus): Content {
+    const writer = this.#writer
+    const version = versionOf(status)
+    const isOwn = writer !== undefined && (!writer.isResting || versionOf(writer.status) === version)
+    return isOwn ? { version: versionOf(writer.base), size: writer.size } : { version, size: status.size }
+  }
+
+  /** Whether a handle could read pages of other content than these attributes tell of. */
+  hasOldPages(status: WireStatus): boolean {
+    return this.pages.hasReaders && !this.pages.areOf(this.contentOf(status).version)
   }
 
   get heldBytes(): number {
@@ -79,7 +104,7 @@ export class OpenFile {
   }
 
   get overlay(): Overlay | undefined {
-    const writer = this.#writer
+    const writer = this.#activeWriter
     return writer === undefined ? undefined : { size: writer.size, changed: this.#changed }
   }
 
@@ -125,7 +150,7 @@ export class OpenFile {
 
   /** Fills `target`; returns how many bytes there were before the end. */
   async read(target: Buffer, position: number): Promise<number> {
-    const writer = this.#writer
+    const writer = this.#activeWriter
     if (writer !== undefined) return writer.read(target, position, {})
     const source = { session: this.#session, map: await this.#currentMap(position) }
     const found = await readInto(source, target, position, {})
@@ -139,8 +164,9 @@ export class OpenFile {
   async #currentMap(position: number): Promise<FileMap> {
     if (this.#map !== undefined && this.#cache.isFresh(this.#mapStamp, this.inodeId)) return this.#map
     const stamp = this.#cache.stamp()
+    const writes = this.#writes
     const map = await FileMap.open(this.#session, inodePath(this.inodeId), position, {})
-    if (this.#writer === undefined && this.#handles > 0) this.useMap(map, stamp)
+    if (writes === this.#writes && !this.hasWriter && this.#handles > 0) this.useMap(map, stamp)
     return map
   }
 
@@ -152,8 +178,15 @@ export class OpenFile {
     const writer = this.#writer
     if (writer === undefined || this.#closing !== undefined) return false
     if (!writer.writeNow(bytes, position ?? writer.size)) return false
-    this.#changed = now()
+    this.#wrote(writer)
     return true
+  }
+
+  #wrote(writer: RandomWriter): void {
+    this.#changed = now()
+    this.#writes += 1
+    this.#map = undefined
+    this.pages.noteSize(writer.size, this.pages.areOf(versionOf(writer.base)))
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
@@ -169,6 +202,7 @@ export class OpenFile {
     if (this.#writer === undefined && how === 'at-once') {
       await whileLeased(() => this.#session.rpc.call(truncate, { path: inodePath(this.inodeId), size }))
       this.#map = undefined
+      this.pages.noteSize(size, true)
       return
     }
     await this.#writing(writer => writer.truncate(size, {}))
@@ -177,10 +211,6 @@ export class OpenFile {
   /** Makes a range a hole. */
   async punch(offset: number, length: number): Promise<void> {
     await this.#writing(writer => writer.punch(offset, length, {}))
-  }
-
-  get size(): number | undefined {
-    return this.#writer?.size ?? this.#map?.status.size
   }
 
   /** Where the bytes are, as of now: what was written is saved first. */
@@ -295,9 +325,10 @@ export class OpenFile {
         if (this.#closing !== undefined) await this.#closing
         else await this.#turns.run(() => this.#openWriter())
       }
-      await work(this.#writer)
+      const writer = this.#writer
+      await work(writer)
+      this.#wrote(writer)
     })
-    this.#changed = now()
   }
 
   async #openWriter(): Promise<void> {

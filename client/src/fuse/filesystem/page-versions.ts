@@ -15,8 +15,3 @@ export const NO_VERSION = 0
 export function versionOf({ size, mtime, mtimeNs, ctime, ctimeNs }: WireStatus): number {
   return hashOf(size, mtime, mtimeNs, ctime, ctimeNs)
 }
-
-/** What of it the kernel sees. Never NO_VERSION. */
-export function seenVersionOf({ size, mtime, mtimeNs }: WireStatus): number {
-  return hashOf(size, mtime, mtimeNs)
-}

@@ -119,7 +119,7 @@ export const LOCK_FLOCK = 1 << 0
 export const RENAME_FLAG = { noReplace: 1 << 0, exchange: 1 << 1, whiteout: 1 << 2 } as const
 
 /** Notifications, written with this number in the place of the error. */
-export const NOTIFY = { invalidateInode: 2, invalidateEntry: 3, incrementEpoch: 8 } as const
+export const NOTIFY = { invalidateInode: 2, invalidateEntry: 3, store: 4, incrementEpoch: 8 } as const
 
 /** Sizes of fixed structures, in bytes. */
 export const IN_HEADER_BYTES = 40

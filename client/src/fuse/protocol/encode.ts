@@ -217,6 +217,17 @@ export function encodeInvalidateInode(nodeId: number, offset: number, length: nu
   return out
 }
 
+/** The kernel puts bytes into its pages of a file, which grows to hold them. It waits for those pages. */
+export function encodeStore(nodeId: number, offset: number, bytes: Uint8Array): Buffer {
+  const out = message(0, 24 + bytes.length)
+  out.writeInt32LE(NOTIFY.store, 4)
+  putU64(out, OUT_HEADER_BYTES, nodeId)
+  putU64(out, OUT_HEADER_BYTES + 8, offset)
+  putU64(out, OUT_HEADER_BYTES + 16, bytes.length)
+  out.set(bytes, OUT_HEADER_BYTES + 24)
+  return out
+}
+
 /** The kernel forgets what a name in a directory stands for. */
 export function encodeInvalidateEntry(parentId: number, name: string): Buffer {
   const nameBytes = Buffer.byteLength(name)

@@ -6,7 +6,8 @@ import { writeFile } from 'node:fs/promises'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { runProgram } from './mount-point.ts'
 
-const CONTROL = '/sys/fs/fuse/connections'
+/** Where the control filesystem is mounted. */
+export const CONTROL = '/sys/fs/fuse/connections'
 
 /**
  * `device` is the MAJOR:MINOR of the mount, noted while it was in the table. False if the kernel has no such
