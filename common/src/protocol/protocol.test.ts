@@ -9,6 +9,7 @@ import { DATASET_METHODS } from './datasets.ts'
 import { DIRECTORY_LEASE_METHODS, recall } from './directory-leases.ts'
 import { LEDGER_METHODS } from './ledger.ts'
 import { LOCK_METHODS, lockRecall } from './locks.ts'
+import { MEMBER_METHODS } from './members.ts'
 import { METADATA_METHODS } from './metadata.ts'
 import type { Method } from './method.ts'
 import { OPEN_INODE_METHODS } from './open-inodes.ts'
@@ -33,13 +34,14 @@ const METHODS: readonly Method<unknown, unknown>[] = [
   ...CACHE_INTEREST_METHODS,
   ...OPEN_INODE_METHODS,
   ...LOCK_METHODS,
+  ...MEMBER_METHODS,
   ...RAFT_METHODS,
   ...CERTIFICATE_METHODS,
 ]
 
 /** Every message that this version writes; see the sentence below before you change a line. */
 const KNOWN: Record<string, string> = {
-  hello: '84e02e27ff6e',
+  hello: 'd4d59e9ee2c7',
   addPrincipal: 'fc78b5f3e64a',
   ping: '174b55b0dcf8',
   mkdir: 'ef7ce8502150',
@@ -148,6 +150,12 @@ const KNOWN: Record<string, string> = {
   declareOpenInodes: 'a00932edd266',
   declareCaching: '20f761895d58',
   acknowledgeInvalidations: '06f9ba04697a',
+  introduceMember: 'ab708537d06e',
+  pullSnapshot: '50ece4cefb66',
+  addNamenode: 'edd41868559f',
+  removeNamenode: '1bd071a0d6ca',
+  enrolNamenode: '77096708fab7',
+  listNamenodes: '930d37cd6d28',
   openLocks: '8fa2e8e76e92',
   lock: 'f2430a87ec25',
   unlock: '5b2e9bf15901',

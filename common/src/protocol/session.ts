@@ -31,6 +31,13 @@ const helloRequest = record({
 })
 export type HelloRequest = ValueOf<typeof helloRequest>
 
+/** Where a member of a group of namenodes listens. */
+export const memberAddress = record({ id: int, host: text, port: u16 })
+
+/** A server's group: its own number, all members, and whether it takes TLS. */
+export const serverGroup = record({ self: int, members: list(memberAddress), takesTls: flag })
+export type ServerGroup = ValueOf<typeof serverGroup>
+
 const helloResponse = record({
   version: u16,
   clusterId: text,
@@ -40,6 +47,8 @@ const helloResponse = record({
   superuser: flag,
   /** Applied index of the shard at this moment. */
   index: int,
+  /** Absent: the server is alone. */
+  group: optional(serverGroup),
 })
 export type HelloResponse = ValueOf<typeof helloResponse>
 
@@ -73,4 +82,6 @@ export const PUSH = {
   recall: 2,
   /** Others ask for locks of an inode that is delegated. Payload: `lockRecall` of locks.ts. */
   recallLocks: 10,
+  /** Members of the server's group came, went or moved. Payload: `serverGroup`. */
+  group: 20,
 } as const

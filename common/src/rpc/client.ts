@@ -5,12 +5,18 @@
 import { randomBytes } from 'node:crypto'
 import { FsError, isFsError } from '../base/errors.ts'
 import type { Method } from '../protocol/method.ts'
-import type { HelloRequest, HelloResponse } from '../protocol/session.ts'
+import {
+  type HelloRequest,
+  type HelloResponse,
+  PUSH,
+  type ServerGroup,
+  serverGroup,
+} from '../protocol/session.ts'
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_OLDEST } from '../protocol/version.ts'
 import type { Reader } from '../wire/reader.ts'
 import { type Address, Connection } from './connection.ts'
 import { PrincipalHandles, type Speaker } from './principal-handles.ts'
-import { type Seed, ServerChoice } from './server-choice.ts'
+import { type Proof, provenSeed, type Seed, ServerChoice } from './server-choice.ts'
 
 export interface RpcClientOptions {
   readonly address: Address
@@ -19,6 +25,15 @@ export interface RpcClientOptions {
   readonly others?: readonly Seed[]
   /** Number of the first one in the group. */
   readonly member?: number
+  /** Speaks to the servers named here only, whatever they say of their group. */
+  readonly isPinned?: boolean
+  /**
+   * What to show to members that the session was told of, asked for when one is needed. Default: what it
+   * shows to its first server on TCP; with Unix sockets alone it stays with those.
+   */
+  readonly proofFor?: ((takesTls: boolean) => Promise<Proof>) | undefined
+  /** Called whenever a server has said who belongs to its group. */
+  readonly onGroup?: (group: ServerGroup) => void
   readonly actAs?: Speaker
   /**
    * How long a call may wait for a server that cannot be reached or is busy, in milliseconds. Default 30,000.
@@ -83,6 +98,7 @@ export class RpcClient implements RpcCaller {
   #seed: Seed | undefined
   #handles: PrincipalHandles | undefined
   #welcome: HelloResponse | undefined
+  #takesTls = false
   #nextSequence = 1
   /** Numbers of writes without an answer, in order of issue. */
   readonly #unanswered = new Set<number>()
@@ -92,7 +108,11 @@ export class RpcClient implements RpcCaller {
     this.#options = options
     const { address, token, member, others = [] } = options
     const first = { address, ...(token === undefined ? {} : { token }) }
-    this.#choice = new ServerChoice([member === undefined ? first : { ...first, member }, ...others])
+    const mayLearn = options.isPinned ? false : options.proofFor && true
+    this.#choice = new ServerChoice(
+      [member === undefined ? first : { ...first, member }, ...others],
+      mayLearn,
+    )
   }
 
   /** What the server said at the last hello; connects if needed. */
@@ -119,6 +139,11 @@ export class RpcClient implements RpcCaller {
   /** Does something right before each request is sent; what it sends itself goes first. */
   beforeEach(before: BeforeCall): void {
     this.#before.push(before)
+  }
+
+  /** The servers that the session knows by now. */
+  get seeds(): readonly Seed[] {
+    return this.#choice.all
   }
 
   /** Applied index of the newest answer seen. */
@@ -230,13 +255,15 @@ export class RpcClient implements RpcCaller {
   }
 
   async #openAt(seed: Seed): Promise<Connection> {
-    const { actAs } = this.#options
+    const { actAs, proofFor } = this.#options
     const choice = this.#choice
+    const needsProof = proofFor !== undefined && choice.isLearned(seed)
+    const { address, token } = needsProof ? provenSeed(seed, await proofFor(this.#takesTls)) : seed
     const greeting: HelloRequest = {
       version: PROTOCOL_VERSION,
       versionOldest: PROTOCOL_VERSION_OLDEST,
       clientId: this.clientId,
-      token: seed.token,
+      token,
       actAs: actAs === undefined ? undefined : { ...actAs, groups: [...actAs.groups] },
     }
     const events = {
@@ -247,12 +274,19 @@ export class RpcClient implements RpcCaller {
         if (this.#seed === seed && !this.#closed) this.#options.onLost?.()
       },
       // A push that nobody here knows is one of a newer server's.
-      onPush: (push: number, payload: Reader) => this.#pushHandlers.get(push)?.(payload),
+      onPush: (push: number, payload: Reader) => {
+        if (push !== PUSH.group) return this.#pushHandlers.get(push)?.(payload)
+        const wasAlone = !choice.isGroup
+        this.#learn(seed, serverGroup.decode(payload))
+        if (wasAlone && choice.isGroup && this.#connection?.isOpen) this.#connection.watch(GROUP_SILENT_MS)
+      },
     }
     const connectMs = choice.isGroup ? GROUP_SILENT_MS : undefined
-    const { connection, welcome } = await Connection.open(seed.address, greeting, events, connectMs)
+    const { connection, welcome } = await Connection.open(address, greeting, events, connectMs)
+    if (welcome.group !== undefined) this.#learn(seed, welcome.group)
     if (choice.isGroup) connection.watch(GROUP_SILENT_MS)
     try {
+      if (this.#closed) throw new FsError('CANCELLED', 'the client was closed')
       for (const prepare of this.#preparations) await prepare(connection)
     } catch (error) {
       connection.close(isFsError(error, 'NOT_LEADER') ? error : undefined)
@@ -263,6 +297,12 @@ export class RpcClient implements RpcCaller {
     this.#handles = new PrincipalHandles(connection)
     this.#welcome = welcome
     return connection
+  }
+
+  #learn(seed: Seed, group: ServerGroup): void {
+    this.#takesTls = group.takesTls
+    this.#choice.learn(seed, group)
+    this.#options.onGroup?.(group)
   }
 }
 

@@ -42,3 +42,27 @@ t.test('a late word about an earlier choice changes nothing', async t => {
   choice.failed(a, 1)
   t.equal(choice.current, b)
 })
+
+t.test('members are learned and forgotten, and a guessed number gives way to the true one', async t => {
+  const groupOf = (self: number, ids: number[]) => ({
+    self,
+    takesTls: false,
+    members: ids.map(id => ({ id, host: 'h', port: id })),
+  })
+  const choice = new ServerChoice([a, b], true)
+  choice.learn(a, groupOf(1, [1, 4, 5]))
+  t.same(
+    choice.all.slice(2).map(({ member }) => member),
+    [4, 5],
+  )
+  choice.learn(b, groupOf(4, [1, 4, 6]))
+  t.same(
+    choice.all.slice(2).map(({ member }) => member),
+    [6],
+  )
+  choice.refused(a, notLeader({ leader: 4, host: 'h', port: 4 }), 0)
+  t.equal(choice.current, b)
+  const local = new ServerChoice([a])
+  local.learn(a, groupOf(1, [1, 2]))
+  t.same(local.all, [a], 'who has nothing to show on TCP stays with its sockets')
+})

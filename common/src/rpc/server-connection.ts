@@ -312,6 +312,7 @@ export class ServerConnection {
       groups: [...principal.groups],
       superuser: principal.superuser,
       index: this.#service.index(),
+      group: this.#service.ownGroup,
     })
   }
 

@@ -6,7 +6,7 @@ import { chmodSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { type FsError, fromNodeError } from '../base/errors.ts'
 import type { TlsPeer } from '../pki/credentials.ts'
-import type { HelloRequest } from '../protocol/session.ts'
+import { type HelloRequest, PUSH, type ServerGroup, serverGroup } from '../protocol/session.ts'
 import type { Reader } from '../wire/reader.ts'
 import type { Principal } from './principal.ts'
 import { type RequestHeader, ServerConnection } from './server-connection.ts'
@@ -31,6 +31,8 @@ export interface AnswerGate {
 
 export interface RpcService {
   readonly clusterId: string
+  /** Told to every session; undefined for a server that is alone. */
+  readonly ownGroup?: ServerGroup | undefined
   /** Undefined while answers leave at once. */
   readonly gate?: AnswerGate | undefined
   /** Says who is at the other end, or throws UNAUTHENTICATED. `peer`: whose certificate was verified. */
@@ -101,6 +103,16 @@ export class RpcServer {
   /** Ends connections with a word why, besides those to be spared. */
   refuse(error: FsError, isSpared: (connection: ServerConnection) => boolean): void {
     for (const connection of this.#connections) if (!isSpared(connection)) connection.refuse(error)
+  }
+
+  /** Tells every session that has said hello who belongs to the group now. */
+  announceGroup(): void {
+    const group = this.#service.ownGroup
+    for (const connection of this.#connections) {
+      if (group === undefined || connection.clientId === '') continue
+      connection.push(PUSH.group, serverGroup, group)
+      connection.flush()
+    }
   }
 
   /** Sends what every connection has gathered. */

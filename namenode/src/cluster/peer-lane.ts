@@ -12,7 +12,7 @@ import { Connection } from '@hopbine/common/rpc/connection.ts'
 import type { Member } from './members.ts'
 
 export interface LaneOptions {
-  readonly peer: Member
+  readonly peer: Omit<Member, 'id'>
   readonly token: string
   /** Undefined: plain TCP with the token. */
   readonly tls: TlsDialer | undefined
@@ -43,6 +43,8 @@ export class PeerLane {
   #waiting: { shard: number; message: RaftMessage }[] = []
   /** Messages that were not sent. */
   dropped = 0
+  /** Protocol version that was agreed for the connection. */
+  version = 0
 
   constructor(options: LaneOptions) {
     this.#options = options
@@ -54,8 +56,9 @@ export class PeerLane {
     void this.#connect()
   }
 
-  get isOpen(): boolean {
-    return this.#connection !== undefined
+  /** Undefined while the lane is not open. */
+  get connection(): Connection | undefined {
+    return this.#connection
   }
 
   /** The message is encoded when this returns. */
@@ -115,6 +118,7 @@ export class PeerLane {
       connection.hold(false)
       connection.watch(SILENT_MS)
       this.#connection = connection
+      this.version = welcome.version
       onChange(true, '')
       for (const { shard, message } of this.#waiting.splice(0)) this.send(shard, message)
     } catch (error) {

@@ -67,7 +67,7 @@ function entriesOf({ prevIndex, prevTerm, term, entries }: RaftMessage & { type:
 
 type WireConfiguration = (RaftMessage & { type: 'snapshot' })['snapshot']['configuration']
 
-function wireConfiguration({ voters, learners, outgoing }: Configuration): WireConfiguration {
+export function wireConfiguration({ voters, learners, outgoing }: Configuration): WireConfiguration {
   return { voters: [...voters], learners: [...learners], outgoing: [...outgoing] }
 }
 

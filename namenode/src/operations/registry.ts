@@ -21,6 +21,7 @@ import { finishRewrite } from './finish-rewrite.ts'
 import { fsck } from './fsck.ts'
 import { getAcl } from './get-acl.ts'
 import { getXattr } from './get-xattr.ts'
+import { noteMembers, ROSTER_WRITES, raiseVersion } from './group-members.ts'
 import { closeSession, expireSessions, noop, passOrphans, reclaim } from './internal.ts'
 import { link } from './link.ts'
 import { list } from './list.ts'
@@ -111,6 +112,7 @@ const WRITES: readonly WriteOperation[] = [
   setReplication,
   setQuota,
   recoverLease,
+  ...ROSTER_WRITES,
   registerDatanode,
   confirmTombstones,
   beginRewrite,
@@ -130,6 +132,8 @@ const INTERNAL: readonly WriteOperation[] = [
   closeSession,
   expireSessions,
   passOrphans,
+  noteMembers,
+  raiseVersion,
   revokeQueue,
   tendProjects,
   noteSoftState,

@@ -32,6 +32,8 @@ export class Leadership {
   #ticksSinceQuorum = 0
   #successor: MemberId | undefined
   #ticksOfHandover = 0
+  /** The commit index at the last two ticks, the earlier one first. */
+  #committedAtTicks: readonly number[] = []
 
   constructor(state: MemberState) {
     this.#state = state
@@ -70,7 +72,7 @@ export class Leadership {
     if (log.termAt(log.committed) !== term) return 'too-early'
     const { inForce } = membership
     if (change.learners.some(id => isVoter(inForce, id))) return 'not-caught-up'
-    if (!change.voters.every(id => isVoter(inForce, id) || this.#hasCaughtUp(id))) return 'not-caught-up'
+    if (!change.voters.every(id => isVoter(inForce, id) || this.hasCaughtUp(id))) return 'not-caught-up'
     return this.#configure(membership.begin(change))
   }
 
@@ -132,6 +134,7 @@ export class Leadership {
   /** False if the leader must step down: it heard from no quorum for an election time (thesis 6.2). */
   tick(): boolean {
     const { electionTicks, heartbeatTicks } = this.#state.settings
+    this.#committedAtTicks = [...this.#committedAtTicks.slice(-1), this.#state.log.committed]
     this.#ticksSinceQuorum += 1
     if (this.#ticksSinceQuorum >= electionTicks) {
       this.#ticksSinceQuorum = 0
@@ -174,10 +177,16 @@ export class Leadership {
     this.#configure(membership.end())
   }
 
-  /** A new voter has the log already, so that it does not hold commitment up (thesis 4.2.1). */
-  #hasCaughtUp(id: MemberId): boolean {
+  /**
+   * A new voter has the log already, so that it does not hold commitment up (thesis 4.2.1). Under load nobody
+   * outside the quorum has the very last commit: less than two ticks behind is enough.
+   */
+  hasCaughtUp(id: MemberId): boolean {
     const progress = this.#replication.progressOf(id)
-    return progress?.state === 'replicate' && progress.matched >= this.#state.log.committed
+    return (
+      progress?.state === 'replicate' &&
+      progress.matched >= (this.#committedAtTicks[0] ?? this.#state.log.committed)
+    )
   }
 
   #heardFromQuorum(): boolean {

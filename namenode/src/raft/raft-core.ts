@@ -108,6 +108,11 @@ export class RaftCore {
     return this.#leadership?.progressOf(id)?.matched
   }
 
+  /** Of the leader: whether a member follows closely enough to be given a vote. */
+  hasCaughtUp(id: MemberId): boolean {
+    return this.#leadership?.hasCaughtUp(id) ?? false
+  }
+
   /** Time passed: about the same for every tick, and never several at once to make up for a delay. */
   tick(nowMs: number): void {
     this.#state.nowMs = nowMs

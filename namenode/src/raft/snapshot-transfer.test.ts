@@ -43,7 +43,7 @@ t.test('a sender keeps its window full, and goes on as the receiver stores', asy
 t.test('what is not answered is sent again from where the receiver is, and given up in the end', async t => {
   const sending = new SnapshotSending(2, offerOf(55), SETTINGS)
   allOf(sending)
-  sending.noteProgress({ type: 'snapshot-progress', from: 2, to: 1, number: 1, offset: 10 })
+  sending.noteProgress({ number: 1, offset: 10 })
   allOf(sending)
   sending.tick()
   t.same(allOf(sending), [])

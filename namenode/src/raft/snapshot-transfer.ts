@@ -56,7 +56,8 @@ export interface TransferSettings {
 
 export const DEFAULT_TRANSFER: TransferSettings = {
   chunkBytes: 1024 * 1024,
-  windowBytes: 4 * 1024 * 1024,
+  // A window fits into one frame of the RPC.
+  windowBytes: 3 * 1024 * 1024,
   repeatTicks: 20,
   giveUpTicks: 200,
 }
@@ -115,7 +116,7 @@ export class SnapshotSending {
   }
 
   /** News of the receiver; of an earlier transfer it is none. */
-  noteProgress({ number, offset }: SnapshotProgress): void {
+  noteProgress({ number, offset }: Pick<SnapshotProgress, 'number' | 'offset'>): void {
     if (number !== this.offer.number || offset > this.offer.bytes) return
     this.#quietTicks = 0
     if (offset > this.#stored) this.#ticksWithoutProgress = 0
@@ -170,7 +171,7 @@ export class SnapshotReceiving {
   }
 
   /** What to do with a chunk: only the one that follows what is there is taken, of no earlier image. */
-  accept({ offer, offset, data }: SnapshotChunk): Acceptance {
+  accept({ offer, offset, data }: Pick<SnapshotChunk, 'offer' | 'offset' | 'data'>): Acceptance {
     const known = this.#offer
     const isNewImage = known === undefined || isLater(offer, known)
     if (isNewImage) {

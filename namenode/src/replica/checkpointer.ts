@@ -7,7 +7,7 @@ import { statSync } from 'node:fs'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { Piscina } from 'piscina'
-import type { DiskTask } from './disk-work.ts'
+import type { DiskTask, StoreCopy } from './disk-work.ts'
 import type { Replica } from './replica.ts'
 
 /** WAL size that starts a checkpoint, in bytes. */
@@ -31,6 +31,7 @@ export class Checkpointer {
   readonly #cancel: () => void
   #running: Promise<void> | undefined
   #lastMs: number
+  #copies = 0
   /** Last entry that the database file holds durably, without WAL and log. */
   durableIndex: number
 
@@ -70,13 +71,16 @@ export class Checkpointer {
     return this.#running
   }
 
-  /** Writes a consistent copy of the store to `target`; returns the index it stands for. */
-  async copyTo(target: string): Promise<number> {
+  /** Writes a consistent copy of the store to `target`, with at least what is applied now. */
+  async copyTo(target: string): Promise<StoreCopy> {
     this.#replica.commit()
-    const index = this.#replica.machine.committedIndex
     const task: DiskTask = { kind: 'copy', path: this.#path, target }
-    await this.#pool.run(task)
-    return index
+    this.#copies += 1
+    try {
+      return await this.#pool.run(task)
+    } finally {
+      this.#copies -= 1
+    }
   }
 
   /** Ends the background work. True if the WAL is empty now; else the database is better left unclosed. */
@@ -119,6 +123,7 @@ export class Checkpointer {
       const after = this.walBytes
       if (after - before < WAL_REST_BYTES || after > WAL_BYTES_MAX) break
     }
-    this.truncate()
+    // A copy reads the WAL: truncating would hold the event loop until it is done.
+    if (this.#copies === 0) this.truncate()
   }
 }

@@ -2,6 +2,8 @@
  * Runs in a worker thread: the slow disk work on a shard's database, with a connection of its own. It never
  * writes rows.
  */
+import { createReadStream, statSync } from 'node:fs'
+import { crc32c } from '@hopbine/common/wire/crc32c.ts'
 import Database from 'better-sqlite3'
 
 export type DiskTask =
@@ -10,7 +12,14 @@ export type DiskTask =
   /** Writes a consistent, compact copy of the database. */
   | { readonly kind: 'copy'; readonly path: string; readonly target: string }
 
-export function runDiskTask(task: DiskTask): void {
+export interface StoreCopy {
+  /** The last entry that it holds. */
+  readonly index: number
+  readonly bytes: number
+  readonly crc: number
+}
+
+export async function runDiskTask(task: DiskTask): Promise<StoreCopy | undefined> {
   const db = new Database(task.path)
   try {
     if (task.kind === 'checkpoint') db.pragma('wal_checkpoint(PASSIVE)')
@@ -18,4 +27,23 @@ export function runDiskTask(task: DiskTask): void {
   } finally {
     db.close()
   }
+  return task.kind === 'copy' ? describeCopy(task.target) : undefined
+}
+
+/** Only the copy knows its index: the writer went on while the worker was starting. */
+async function describeCopy(path: string): Promise<StoreCopy> {
+  const db = new Database(path, { readonly: true })
+  try {
+    const index = db.prepare('SELECT applied_index FROM meta').pluck().get() as number
+    return { index, bytes: statSync(path).size, crc: await checksumOf(path) }
+  } finally {
+    db.close()
+  }
+}
+
+/** CRC32C of a whole file. */
+export async function checksumOf(path: string): Promise<number> {
+  let crc = 0
+  for await (const piece of createReadStream(path)) crc = crc32c(piece as Buffer, crc)
+  return crc
 }

@@ -11,15 +11,21 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
 import { type Configuration, makeConfiguration, membersOf } from '../raft/configuration.ts'
-import type { PlacedConfiguration } from '../raft/membership.ts'
-import { type InstallSnapshot, type MemberId, type Message, NOBODY } from '../raft/messages.ts'
+import type { MembershipChange } from '../raft/membership.ts'
+import {
+  type InstallSnapshot,
+  type MemberId,
+  type Message,
+  NOBODY,
+  type SnapshotFacts,
+} from '../raft/messages.ts'
 import { RaftCore, type Role } from '../raft/raft-core.ts'
 import type { Ready } from '../raft/ready.ts'
 import { DEFAULT_SETTINGS } from '../raft/settings.ts'
 import type { Consensus, ConsensusEvents } from './consensus.ts'
 import { ProposalBatches } from './proposal-batches.ts'
 import { ReadyWriter } from './ready-writer.ts'
-import { decodeConfiguration, entryOf } from './stored-entries.ts'
+import { configurationsOf, entryOf } from './stored-entries.ts'
 
 const SELF: MemberId = 1
 /** A leader asks so seldom whether members that needed a snapshot have it, in ticks. */
@@ -56,6 +62,11 @@ export interface ConsensusFacts {
   readonly configuration: Configuration
   /** How far a member's log is known to agree; -1: not known. */
   matchedOf(id: MemberId): number
+  /** A change of membership is not committed to its end. */
+  readonly isChanging: boolean
+  hasCaughtUp(id: MemberId): boolean
+  /** What the state after an applied entry stands for; undefined if the log has forgotten the entry. */
+  describe(index: number): SnapshotFacts | undefined
 }
 
 export class RaftConsensus implements Consensus {
@@ -108,7 +119,7 @@ export class RaftConsensus implements Consensus {
       configurations:
         group === undefined
           ? [{ index: lastIndex, configuration: makeConfiguration([SELF]) }]
-          : configurationsOf(log, group),
+          : configurationsOf(log, group.voters, group.appliedIndex),
       // What the log forgot only a snapshot can bring.
       reader: {
         read: (from, to, bytesMax) =>
@@ -212,12 +223,32 @@ export class RaftConsensus implements Consensus {
     return isBegun
   }
 
+  /** Begins a change of membership. False if that cannot be now. */
+  changeMembership(change: MembershipChange): boolean {
+    this.#plan(true)
+    return typeof this.#core.changeMembership(change) === 'number'
+  }
+
   /** What operators want to know. */
   get facts(): ConsensusFacts {
-    const { role, term, leader, lastIndex, committed, configuration } = this.#core
+    const { role, term, leader, lastIndex, committed, configuration, isChanging } = this.#core
     const matchedOf = (id: MemberId): number =>
       id === this.#group?.self ? this.#log.lastIndex : (this.#core.matchedOf(id) ?? -1)
-    return { role, term, leader, lastIndex, committed, configuration, matchedOf }
+    const hasCaughtUp = (id: MemberId): boolean => this.#core.hasCaughtUp(id)
+    const describe = (index: number): SnapshotFacts | undefined =>
+      this.#core.termAt(index) === undefined ? undefined : this.#core.describe(index)
+    return {
+      role,
+      term,
+      leader,
+      lastIndex,
+      committed,
+      configuration,
+      matchedOf,
+      isChanging,
+      hasCaughtUp,
+      describe,
+    }
   }
 
   /** Whether the log here neither reaches to the snapshot nor holds its entry. */
@@ -323,14 +354,4 @@ export class RaftConsensus implements Consensus {
     this.#candidature = undefined
     this.#events.onRefused(first, error)
   }
-}
-
-function configurationsOf(log: SegmentedLog, { voters }: GroupOptions): PlacedConfiguration[] {
-  const stored = log.configurations.map(({ index, bytes }) => ({
-    index,
-    configuration: decodeConfiguration(bytes),
-  }))
-  return stored.length > 0
-    ? stored
-    : [{ index: log.base.firstIndex, configuration: makeConfiguration(voters) }]
 }

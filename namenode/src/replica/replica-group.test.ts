@@ -52,6 +52,7 @@ class ReplicaGroup {
       onApplied: () => undefined,
       group: { self: id, voters: VOTERS, send: message => this.#send(message) },
     })
+    time.host.timers.every(50, () => replica.tick())
     this.members.set(id, { id, replica, time, state, disk })
   }
 

@@ -11,6 +11,8 @@ import { Reader } from '@hopbine/common/wire/reader.ts'
 import type { LogEntry } from '../log/segment.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
 import type { WriteOperation } from '../operations/operation.ts'
+import { isAllowed } from '../raft/cluster-version.ts'
+import type { MembershipChange } from '../raft/membership.ts'
 import type { MemberId, Message } from '../raft/messages.ts'
 import type { Reply } from '../store/sessions.ts'
 import type { Tx } from '../store/tx.ts'
@@ -22,8 +24,6 @@ import { StateMachine } from './state-machine.ts'
 const COMMIT_MS = 100
 /** Commands waiting for their commit; more are refused with BUSY. */
 const PENDING_MAX = 65_536
-/** A member counts time in ticks of so many milliseconds; it stands for election after ten to twenty. */
-const TICK_MS = 50
 const GROUP_LOG_BYTES = 1024 * 1024 * 1024
 /** Bytes of entries that are read at once to be applied. */
 const APPLY_BYTES = 1024 * 1024
@@ -65,7 +65,6 @@ export class Replica {
   readonly #options: ReplicaOptions
   readonly #consensus: RaftConsensus
   #pending: Pending[] = []
-  #cancelTicks: (() => void) | undefined
   #cancelCommit: (() => void) | undefined
   #stopped = false
 
@@ -91,9 +90,6 @@ export class Replica {
       },
       ...(group === undefined ? {} : { group: { ...group, appliedIndex: this.machine.appliedIndex } }),
     })
-    if (group === undefined) return
-    const { clock, timers } = options.host
-    this.#cancelTicks = timers.every(TICK_MS, () => this.#consensus.tick(clock.monotonicMs()))
   }
 
   /** Begins a term; when its first entry is applied, everything before it is, and this replica may serve. */
@@ -132,6 +128,16 @@ export class Replica {
     return this.#consensus.handOver(to)
   }
 
+  /** Begins a change of membership. False if that cannot be now. */
+  changeMembership(change: MembershipChange): boolean {
+    return this.#consensus.changeMembership(change)
+  }
+
+  /** A tick has passed; in a group they come from the transport. */
+  tick(): void {
+    if (!this.#stopped) this.#consensus.tick(this.#options.host.clock.monotonicMs())
+  }
+
   /** Takes a message of another member. */
   step(message: Message): void {
     if (!this.#stopped) this.#consensus.step(message)
@@ -147,12 +153,19 @@ export class Replica {
     return this.#pending.length
   }
 
-  /** Puts a command into the log; `done` gets the answer when it is committed and applied. Throws BUSY. */
+  /**
+   * Puts a command into the log; `done` gets the answer when it is committed and applied. Throws BUSY, and
+   * VERSION_MISMATCH for a command that not all members know.
+   */
   propose(
     command: Command,
     done: (reply: Reply, index: number) => void,
     refused: (error: FsError) => void,
   ): void {
+    const { name, since } = command.operation.method
+    if (this.#options.group !== undefined && !isAllowed(since, this.state.roster.version)) {
+      throw new FsError('VERSION_MISMATCH', `${name} needs cluster version ${since}: upgrade all namenodes`)
+    }
     if (this.#pending.length >= PENDING_MAX || this.#consensus.pendingBytes >= PENDING_BYTES_MAX) {
       throw new FsError('BUSY', `${this.#pending.length} writes are waiting`)
     }
@@ -192,7 +205,6 @@ export class Replica {
 
   /** Waits for what was proposed, commits and closes. */
   async stop(): Promise<void> {
-    this.#cancelTicks?.()
     await this.#consensus.idle()
     this.#stopped = true
     this.commit()
@@ -240,7 +252,8 @@ export class Replica {
   }
 
   #applyStored({ index, term, isConfiguration, bytes }: LogEntry): void {
-    if (isConfiguration || bytes.length === 0) this.machine.applyNothing(index, term)
+    if (isConfiguration) this.machine.applyConfiguration(index, term, bytes)
+    else if (bytes.length === 0) this.machine.applyNothing(index, term)
     else this.machine.apply(index, term, decodeCommand(bytes))
   }
 

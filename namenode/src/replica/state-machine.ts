@@ -64,6 +64,13 @@ export class StateMachine {
     this.#end(index, term)
   }
 
+  /** A configuration was in force long before: the store only keeps a copy. */
+  applyConfiguration(index: number, term: number, bytes: Buffer): void {
+    this.#begin(index)
+    this.state.roster.noteConfiguration(index, bytes)
+    this.#end(index, term)
+  }
+
   /** Ends the open transaction; a restart goes on from here. */
   commit(): void {
     if (this.#commands === 0) return

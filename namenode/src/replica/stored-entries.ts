@@ -3,7 +3,9 @@ import { Reader } from '@hopbine/common/wire/reader.ts'
 import { Writer } from '@hopbine/common/wire/writer.ts'
 import { FRAME_HEADER_BYTES, LENGTH_BYTES } from '../log/frame.ts'
 import type { LogEntry } from '../log/segment.ts'
+import type { SegmentedLog } from '../log/segmented-log.ts'
 import { type Configuration, makeConfiguration } from '../raft/configuration.ts'
+import type { PlacedConfiguration } from '../raft/membership.ts'
 import type { Entry, EntryKind, MemberId } from '../raft/messages.ts'
 
 /** For `SegmentedLog.append`: the header's room, then each entry behind its length. */
@@ -53,6 +55,21 @@ export function decodeConfiguration(bytes: Buffer): Configuration {
   const reader = new Reader(bytes)
   const members = (): MemberId[] => Array.from({ length: reader.u32() }, () => reader.f64())
   return makeConfiguration(members(), members(), members())
+}
+
+/** The configurations that a core begins with. The group's first voters stand in no entry. */
+export function configurationsOf(
+  log: SegmentedLog,
+  firstVoters: readonly MemberId[],
+  appliedIndex: number,
+): PlacedConfiguration[] {
+  const stored = log.configurations.map(({ index, bytes }) => ({
+    index,
+    configuration: decodeConfiguration(bytes),
+  }))
+  // The group's first change may still be taken back, unless it was applied or another one followed it.
+  if (stored.length > 1 || stored.some(({ index }) => index <= appliedIndex)) return stored
+  return [{ index: log.base.firstIndex, configuration: makeConfiguration(firstVoters) }, ...stored]
 }
 
 function contentOf({ kind, data, configuration }: Entry): Uint8Array {

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
-import { open, stat } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Timers } from '@hopbine/common/base/host.ts'
@@ -22,13 +22,14 @@ interface Backup {
 }
 
 export class Backups {
-  readonly #folder: string
+  /** Emptied at each start; images for other members lie here too. */
+  readonly folder: string
   readonly #checkpointer: Checkpointer
   readonly #timers: Timers
   readonly #backups = new Map<string, Backup>()
 
   constructor(folder: string, checkpointer: Checkpointer, timers: Timers) {
-    this.#folder = folder
+    this.folder = folder
     this.#checkpointer = checkpointer
     this.#timers = timers
     // What an earlier process left is of no use to anyone.
@@ -39,14 +40,13 @@ export class Backups {
     if (this.#backups.size >= BACKUPS_MAX)
       throw new FsError('BUSY', `${BACKUPS_MAX} backups are open already`)
     const backupId = randomUUID()
-    const path = join(this.#folder, backupId)
-    mkdirSync(this.#folder, { recursive: true })
+    const path = join(this.folder, backupId)
+    mkdirSync(this.folder, { recursive: true })
     this.#backups.set(backupId, { path, cancel: () => undefined })
     try {
-      const index = await this.#checkpointer.copyTo(path)
-      const { size } = await stat(path)
+      const { index, bytes } = await this.#checkpointer.copyTo(path)
       this.#keep(backupId)
-      return { backupId, sizeBytes: size, index }
+      return { backupId, sizeBytes: bytes, index }
     } catch (error) {
       this.end(backupId)
       throw error

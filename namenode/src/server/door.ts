@@ -8,7 +8,7 @@ import { userInfo } from 'node:os'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { TlsPeer } from '@hopbine/common/pki/credentials.ts'
 import { groupStatus, tellMember } from '@hopbine/common/protocol/raft.ts'
-import type { HelloRequest } from '@hopbine/common/protocol/session.ts'
+import type { HelloRequest, ServerGroup } from '@hopbine/common/protocol/session.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import type { AnswerGate, RpcService, Transport } from '@hopbine/common/rpc/server.ts'
 import type { RequestHeader, ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
@@ -17,6 +17,7 @@ import { messageOf } from '../cluster/wire-message.ts'
 import { type MemberId, NOBODY } from '../raft/messages.ts'
 import { Certificates } from './certificates.ts'
 import { DATANODE_CALLS } from './datanode-calls.ts'
+import { dispatchGroupCall } from './group/group-calls.ts'
 import { groupReport } from './group-report.ts'
 import type { Foundation, Parts } from './parts.ts'
 import { ReadGate } from './read-gate.ts'
@@ -52,6 +53,11 @@ export class Door implements RpcService {
   /** A member of a group never answers for a leadership that may be over. */
   get gate(): AnswerGate | undefined {
     return this.#gate
+  }
+
+  get ownGroup(): ServerGroup | undefined {
+    const { members, credentials } = this.#foundation
+    return members && { self: members.self, members: members.all, takesTls: credentials !== undefined }
   }
 
   lead(parts: Parts): void {
@@ -123,6 +129,7 @@ export class Door implements RpcService {
   dispatch(connection: ServerConnection, header: RequestHeader, payload: Reader): void {
     this.#requireShard(header.shard)
     if (header.method === groupStatus.id) return this.#groupStatus(connection, header)
+    if (dispatchGroupCall(this.#foundation, connection, header, payload)) return
     if (this.#certificates.dispatch(connection, header, payload)) return
     if (this.#service === undefined) throw this.notLeader()
     this.#service.dispatch(connection, header, payload)
@@ -141,7 +148,8 @@ export class Door implements RpcService {
     this.#requireShard(header.shard)
     this.#members.add(connection)
     const message = messageOf(tellMember.request.decode(payload).message)
-    if (message.to !== members.self) throw new FsError('BAD_FRAME', `this is member ${members.self}`)
+    // The member that had this address before is spoken to until it has been replaced.
+    if (message.to !== members.self) return
     this.#heardMs.set(message.from, host.clock.monotonicMs())
     replica.step(message)
   }

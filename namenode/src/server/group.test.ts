@@ -142,16 +142,9 @@ t.test('a member that the log has left behind fetches the state, and votes once'
   const leader = await group.leader()
   const { firstIndex } = await group.clientOf(leader).call(groupStatus, {})
   t.ok(firstIndex > 100, `the log begins at ${firstIndex}`)
-  let onFatal: (error: Error) => void = () => undefined
-  const fetched = new Promise<Error>(resolve => {
-    onFatal = resolve
-  })
-  await group.startMember(3, { ...SMALL_LOG, onFatal })
-  t.match((await fetched).message, /snapshot/)
-  await group.stopMember(3)
   await group.startMember(3, SMALL_LOG)
   await client.call(rpc.mkdir, mkdirOf('/b'))
-  t.equal(new Set(await untilEqual(group)).size, 1, 'it goes on with the log')
+  await group.untilLevel()
   await client.call(transferLeadership, { to: 3 })
   t.equal((await client.call(rpc.summary, { path: '/a' })).files, 200, 'and leads')
   t.same((await client.call(fsck, { repair: false })).problems, [])

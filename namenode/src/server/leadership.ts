@@ -6,6 +6,7 @@
 import { Datanodes } from '../placement/datanodes.ts'
 import { CACHES_MARK, CachingMark, OPENS_MARK } from './caching-mark.ts'
 import { ChangeWaiters } from './change-waiters.ts'
+import { SnapshotSource } from './group/snapshot-source.ts'
 import { Housekeeping } from './housekeeping.ts'
 import { Interests } from './interests.ts'
 import { LeaseGate } from './leases/lease-gate.ts'
@@ -61,6 +62,7 @@ export function beginLeadership(config: LeadershipConfig, foundation: Foundation
     ...foundation,
     writers,
     datanodes,
+    snapshotSource: new SnapshotSource(foundation),
     rewrites: new Rewrites(host, state, datanodes),
     housekeeping,
     leases: new LeaseGate({ host, logger, replica, housekeeping, interests, times }),
@@ -84,6 +86,7 @@ function openFilesOf(
 
 export function endLeadership(parts: Parts): void {
   parts.housekeeping.stop()
+  parts.snapshotSource.stop()
   parts.rewrites.stop()
   parts.interests.stop()
   parts.openFiles.stop()

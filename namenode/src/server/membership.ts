@@ -4,30 +4,28 @@
  * a member that lost its state cannot come back as one that never voted.
  */
 import { randomBytes } from 'node:crypto'
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
-import { syncPath } from '../log/sync-path.ts'
+import { writeWhole } from '@hopbine/common/pki/pki-folder.ts'
+import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
+import type { Member } from '../cluster/members.ts'
 import type { MemberId } from '../raft/messages.ts'
 import type { FirstState } from '../store/database.ts'
 
-const NAME = 'member.json'
+export const MEMBER_FILE = 'member.json'
 
 export interface Membership {
   readonly self: MemberId
-  /** The group's first voters. */
+  /** The group's first voters; none for a member that joined. */
   readonly voters: readonly MemberId[]
   /** Present until the first start: what every member begins with. */
   readonly first?: FirstFacts
+  /** Where the members were when this one joined. */
+  readonly seeds?: readonly Member[]
+  /** It has a number and has never taken part: its start fetches the state. */
+  readonly isNew?: true
+  readonly isRemoved?: true
 }
 
 /** The same for all members. */
@@ -38,6 +36,8 @@ export interface FirstFacts {
   readonly owner: string
   readonly group: string
   readonly seconds: number
+  /** The first cluster version; absent: 1. */
+  readonly version?: number
 }
 
 /** Drawn once for a group. */
@@ -48,17 +48,19 @@ export function drawFirstFacts(owner: string, seconds: number): FirstFacts {
     owner,
     group: owner,
     seconds,
+    version: PROTOCOL_VERSION,
   }
 }
 
 /** Undefined where no member of a group has its folder. Throws CORRUPT for a damaged file. */
 export function readMembership(dataDir: string): Membership | undefined {
-  const path = join(dataDir, NAME)
+  const path = join(dataDir, MEMBER_FILE)
   if (!existsSync(path)) return undefined
   try {
-    const { self, voters, first } = JSON.parse(readFileSync(path, 'utf8')) as Membership
-    if (!Number.isInteger(self) || !voters.includes(self)) throw new Error('it names no member')
-    return { self, voters, ...(first === undefined ? {} : { first }) }
+    const membership = JSON.parse(readFileSync(path, 'utf8')) as Membership
+    if (!Number.isInteger(membership.self) || !Array.isArray(membership.voters))
+      throw new Error('it names no member')
+    return membership
   } catch (error) {
     throw new FsError('CORRUPT', `${path} is damaged: ${(error as Error).message}`, {}, { cause: error })
   }
@@ -66,11 +68,10 @@ export function readMembership(dataDir: string): Membership | undefined {
 
 /** Makes the folder of a member that has never started. Throws ALREADY_EXISTS where there is state. */
 export function foundMember(dataDir: string, membership: Membership): void {
-  if (existsSync(join(dataDir, NAME)) || existsSync(join(dataDir, 'shard-0'))) {
+  if (existsSync(join(dataDir, MEMBER_FILE)) || existsSync(join(dataDir, 'shard-0'))) {
     throw new FsError('ALREADY_EXISTS', `${dataDir} holds the state of a namenode: nothing begins anew there`)
   }
-  mkdirSync(dataDir, { recursive: true, mode: 0o700 })
-  write(dataDir, membership)
+  writeMembership(dataDir, membership)
 }
 
 /** What the state of a shard begins with; throws CORRUPT for a member whose state is gone. */
@@ -85,24 +86,17 @@ export function firstStateOf(
   throw new FsError(
     'CORRUPT',
     `the state of member ${self} in ${dataDir} is gone: it may have voted, so it must not begin anew; ` +
-      'let the other members go on, and put a copy of its folder back',
+      `let the other members go on, and run \`hopbine admin cluster replace ${self}\``,
   )
 }
 
 /** The state is durable: from now on its loss is known as one. */
-export function noteBegun(dataDir: string, { self, voters, first }: Membership): void {
-  if (first !== undefined) write(dataDir, { self, voters })
+export function noteBegun(dataDir: string, { first, isNew, ...lasting }: Membership): void {
+  if (first !== undefined || isNew) writeMembership(dataDir, lasting)
 }
 
-function write(dataDir: string, membership: Membership): void {
-  const path = join(dataDir, NAME)
-  const file = openSync(`${path}.new`, 'w', 0o600)
-  try {
-    writeSync(file, `${JSON.stringify(membership, undefined, 2)}\n`)
-    fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  renameSync(`${path}.new`, path)
-  syncPath(dataDir)
+/** Durable when it returns. */
+export function writeMembership(dataDir: string, membership: Membership): void {
+  mkdirSync(dataDir, { recursive: true, mode: 0o700 })
+  writeWhole(join(dataDir, MEMBER_FILE), `${JSON.stringify(membership, undefined, 2)}\n`)
 }

@@ -10,33 +10,27 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import { realHost } from '@hopbine/common/base/host-real.ts'
 import { type LogFormat, type Logger, makeLogger } from '@hopbine/common/base/log.ts'
 import { NodeCredentials } from '@hopbine/common/pki/credentials.ts'
-import { type Member, Members } from '../cluster/members.ts'
-import { Transport } from '../cluster/transport.ts'
 import { realLogDisk } from '../log/log-disk.ts'
 import { SegmentedLog } from '../log/segmented-log.ts'
-import type { MemberId, Message } from '../raft/messages.ts'
 import { Checkpointer } from '../replica/checkpointer.ts'
 import { Replica } from '../replica/replica.ts'
 import { openDatabase } from '../store/database.ts'
 import { Tx } from '../store/tx.ts'
 import { Backups } from './backups.ts'
 import { waitForSpace } from './disk-space.ts'
-import { type FolderLock, lockFolder } from './folder-lock.ts'
+import { lockFolder } from './folder-lock.ts'
+import { bringState, type GroupConfig, groupMemberOf } from './group/group-member.ts'
+import { growIntoGroup } from './group/joining.ts'
 import type { LeadershipConfig } from './leadership.ts'
 import { firstStateOf, noteBegun, readMembership } from './membership.ts'
 import { Metrics } from './metrics.ts'
 import type { Foundation } from './parts.ts'
+import { keepOpen, type OpenShard, type Ports, type Reopen } from './reopening.ts'
 import { RunningNamenode, type TlsMode } from './running-namenode.ts'
 
-import { SnapshotFetch } from './snapshot-fetch.ts'
-import { installFetched } from './snapshot-install.ts'
-
-export interface NamenodeConfig extends LeadershipConfig {
-  /** Folder of the shard's log and store; made if missing. */
-  readonly dataDir: string
+export interface NamenodeConfig extends LeadershipConfig, GroupConfig {
   /** Where the operator's Unix socket goes; its folder must be closed to others. */
   readonly socketPath: string
-  readonly host: string
   /** 0 takes a free port. */
   readonly port: number
   /** File with the token that TCP connections must show. */
@@ -44,7 +38,7 @@ export interface NamenodeConfig extends LeadershipConfig {
   /** Absent: no TLS. */
   readonly tls?: TlsMode | undefined
   /** Absent: no metrics; 0: a free port. */
-  readonly metricsPort?: number
+  readonly metricsPort?: number | undefined
   readonly logLevel: string
   readonly logFormat?: LogFormat
   /** SQLite page cache, in KiB. Default 98,304. */
@@ -53,14 +47,8 @@ export interface NamenodeConfig extends LeadershipConfig {
   readonly changeKeepSeconds?: number
   /** How long dropped blocks are kept for a restored backup, in seconds. Default one day. */
   readonly backupHoldSeconds?: number
-  /**
-   * Where all members of the group listen; absent: the namenode is alone. Its folder says which one it is.
-   */
-  readonly members?: readonly Member[]
   /** Log that a member of a group keeps for others that were away, in bytes. Default 1 GiB. */
   readonly keptLogBytes?: number
-  /** Default 32 MiB. */
-  readonly logSegmentBytes?: number
   /** Called when the process must stop at once. Default: exit with code 1. */
   readonly onFatal?: (error: Error) => void
 }
@@ -84,83 +72,78 @@ export async function startNamenode(config: NamenodeConfig): Promise<Namenode> {
   const folder = join(config.dataDir, `shard-${ROOT_SHARD}`)
   mkdirSync(folder, { recursive: true })
   const lock = lockFolder(config.dataDir)
+  const logger = makeLogger('namenode', config.logLevel, config.logFormat)
   try {
-    return await startLocked(config, folder, lock)
+    const open = (reopen: Reopen, { port, metricsPort }: Ports = config): Promise<OpenShard> =>
+      startLocked({ ...config, port, metricsPort }, folder, logger, reopen)
+    const shard = await keepOpen(open, fatalOf(config, logger))
+    const stop = (): Promise<void> => shard.stop().then(() => lock.release())
+    return { ...shard, socketPath: config.socketPath, host: config.host, stop }
   } catch (error) {
     lock.release()
     throw error
   }
 }
 
-async function startLocked(config: NamenodeConfig, folder: string, lock: FolderLock): Promise<Namenode> {
-  const logger = makeLogger('namenode', config.logLevel, config.logFormat)
+async function startLocked(
+  config: NamenodeConfig,
+  folder: string,
+  logger: Logger,
+  reopen: Reopen,
+): Promise<OpenShard> {
   const host = realHost()
   const databasePath = join(folder, 'store.db')
-  const members = membersOf(config)
+  const { token, credentials, tls } = await accessOf(config)
   await waitForSpace(folder, logger)
-  if (members !== undefined) await installFetched(folder, logger)
+  await bringState(config, { token, tls, folder, logger })
   const state = openState(config, databasePath)
+  const member = groupMemberOf(config, { token, tls, folder, logger, state, timers: host.timers, reopen })
   const log = await openLog(config, folder, state, logger)
-
   const onFatal = fatalOf(config, logger)
-  const token = readToken(config.tokenFile)
-  const credentials = config.tls === undefined ? undefined : await NodeCredentials.load(config.tls.folder)
-  const tls = config.tls?.mode === 'on' ? credentials?.dialer('namenode') : undefined
-  const { shard, clusterId } = state.meta
-  let replica: Replica | undefined
-  const onGone = (id: MemberId): void => replica?.noteGone(id)
-  const transport = members && new Transport({ members, token, tls, clusterId, logger, onGone })
-  const send = (message: Message): void => transport?.send(shard, message)
-  const snapshots = members && new SnapshotFetch({ members, token, tls, folder, logger, onFatal })
   let running: RunningNamenode | undefined
-  replica = new Replica({
-    host,
-    state,
-    log,
-    logger,
-    onFatal,
+  const replica = new Replica({
+    ...{ host, state, log, logger, onFatal },
     onApplied: () => running?.door.applied(),
     onLeading: () => running?.lead(),
     onDeposed: () => running?.follow(),
-    onSnapshotNeeded: leader => snapshots?.need(leader),
+    onSnapshotNeeded: leader => member?.snapshots.need(leader),
     keptLogBytes: config.keptLogBytes,
-    ...(members === undefined ? {} : { group: { self: members.self, voters: members.voters, send } }),
+    ...(member === undefined ? {} : { group: member.group }),
   })
   const checkpointer = new Checkpointer(replica, databasePath, host, logger)
   const holdSeconds = config.backupHoldSeconds ?? DAY_SECONDS
+  const serves = (): boolean => running?.door.leading !== undefined
   const foundation: Foundation = {
-    host,
-    logger,
-    replica,
-    checkpointer,
+    ...{ host, logger, replica, checkpointer, token, credentials, folder },
     backups: new Backups(join(folder, 'backups'), checkpointer, host.timers),
     metrics: new Metrics(),
-    token,
-    credentials,
-    folder,
-    members,
+    members: member?.members,
+    steward: member?.stewardOf({ replica, serves, onChanged: () => running?.announceGroup() }),
+    growIntoGroup: () => growIntoGroup(config, replica, reopen),
     startedMs: host.clock.monotonicMs(),
     droppableSince: () => host.clock.wall().seconds - holdSeconds,
   }
   running = new RunningNamenode(config, foundation, onFatal)
   const { port, metricsPort } = await running.listen()
+  foundation.steward?.start(port)
   logger.info({ port, socket: config.socketPath, inodes: state.directories.count }, 'namenode-ready')
-  return {
-    socketPath: config.socketPath,
-    host: config.host,
-    port,
-    metricsPort,
-    async stop() {
-      await running.stop()
-      transport?.close()
-      await replica.stop()
-      const isClean = await checkpointer.stop()
-      await log.close()
-      // Closing the last connection would copy a large WAL after all.
-      if (isClean) state.db.close()
-      lock.release()
-    },
+  const stop = async (): Promise<void> => {
+    await running.stop()
+    await member?.stop()
+    await replica.stop()
+    const isClean = await checkpointer.stop()
+    await log.close()
+    // Closing the last connection would copy a large WAL after all.
+    if (isClean) state.db.close()
   }
+  return { port, metricsPort, stop, release: () => state.db.close() }
+}
+
+/** How this namenode shows others who it is. */
+async function accessOf(config: NamenodeConfig) {
+  const token = readToken(config.tokenFile)
+  const credentials = config.tls === undefined ? undefined : await NodeCredentials.load(config.tls.folder)
+  return { token, credentials, tls: config.tls?.mode === 'on' ? credentials?.dialer('namenode') : undefined }
 }
 
 async function openLog(
@@ -183,23 +166,6 @@ function fatalOf(config: NamenodeConfig, logger: Logger): (error: Error) => void
     if (config.onFatal === undefined) process.exit(1)
     config.onFatal(error)
   }
-}
-
-/** Who this namenode is in its group; undefined: it is alone. Throws INVALID_ARGUMENT. */
-function membersOf({ dataDir, members }: NamenodeConfig): Members | undefined {
-  const membership = readMembership(dataDir)
-  if (members === undefined && membership === undefined) return undefined
-  if (membership === undefined) {
-    throw new FsError(
-      'INVALID_ARGUMENT',
-      `${dataDir} does not say which member of the group it is: its state is gone, or it never was one`,
-    )
-  }
-  if (members === undefined) {
-    const what = `${dataDir} belongs to member ${membership.self} of a group`
-    throw new FsError('INVALID_ARGUMENT', `${what}: say where all members are`)
-  }
-  return new Members(membership.self, membership.voters, members)
 }
 
 function openState(config: NamenodeConfig, databasePath: string): Tx {

@@ -11,6 +11,8 @@ import type { Checkpointer } from '../replica/checkpointer.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { Backups } from './backups.ts'
 import type { ChangeWaiters } from './change-waiters.ts'
+import type { SnapshotSource } from './group/snapshot-source.ts'
+import type { Steward } from './group/steward.ts'
 import type { Housekeeping } from './housekeeping.ts'
 import type { Interests } from './interests.ts'
 import type { LeaseGate } from './leases/lease-gate.ts'
@@ -34,6 +36,9 @@ export interface Foundation {
   readonly folder: string
   /** The group of which this namenode is one; undefined: it is alone. */
   readonly members: Members | undefined
+  readonly steward: Steward | undefined
+  /** Has a namenode that is alone open again as a group of one. */
+  growIntoGroup(): void
   /** When the process began to serve, on the monotonic clock. */
   readonly startedMs: number
   /** Tombstones set at or before this second may be dropped. */
@@ -46,6 +51,7 @@ export interface Parts extends Foundation {
   readonly writers: Writers
   readonly housekeeping: Housekeeping
   readonly leases: LeaseGate
+  readonly snapshotSource: SnapshotSource
   readonly rewrites: Rewrites
   readonly waiters: ChangeWaiters
   readonly interests: Interests

@@ -16,6 +16,7 @@ import {
   type LeadershipConfig,
 } from './leadership.ts'
 import type { Foundation } from './parts.ts'
+import { inheritMarks } from './successor-notes.ts'
 
 export interface TlsMode {
   /** Folder with the certificate of this node; see common/pki/pki-folder.ts. */
@@ -31,7 +32,7 @@ export interface ListenConfig extends LeadershipConfig {
   readonly socketPath: string
   readonly host: string
   readonly port: number
-  readonly metricsPort?: number
+  readonly metricsPort?: number | undefined
   readonly tls?: TlsMode | undefined
 }
 
@@ -86,6 +87,11 @@ export class RunningNamenode {
     this.#begin(++this.#leaderships).catch(this.#onFatal)
   }
 
+  /** Members came, went or moved: sessions are told. */
+  announceGroup(): void {
+    this.#server.announceGroup()
+  }
+
   /** It leads no more: clients are sent to whoever does. */
   follow(): void {
     this.#leaderships += 1
@@ -106,6 +112,8 @@ export class RunningNamenode {
   }
 
   async #begin(leadership: number): Promise<void> {
+    const { members, replica, folder, logger } = this.#foundation
+    if (members !== undefined) await inheritMarks(replica, folder, logger)
     const parts = beginLeadership(this.#config, this.#foundation)
     await parts.housekeeping.checkSpace()
     if (leadership !== this.#leaderships) return endLeadership(parts)

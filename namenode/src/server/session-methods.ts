@@ -15,6 +15,7 @@ import {
   status,
 } from '@hopbine/common/protocol/cluster.ts'
 import { attachQueue } from '@hopbine/common/protocol/directory-leases.ts'
+import { pullSnapshot } from '@hopbine/common/protocol/members.ts'
 import { changes, renewLease } from '@hopbine/common/protocol/metadata.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
 import { declareOpenInodes } from '@hopbine/common/protocol/open-inodes.ts'
@@ -84,6 +85,7 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
       capability: parts.datanodes.adminCapability(header.principal.user),
     })),
     ...lockMethods(parts.locks),
+    row(pullSnapshot, true, request => parts.snapshotSource.pull(request)),
     row(backupBegin, true, () => parts.backups.begin()),
     row(backupRead, true, async ({ backupId, offset, length }) => ({
       data: await parts.backups.read(backupId, offset, length),

@@ -1,109 +1,68 @@
 /**
- * Puts a store that was fetched from the leader in the place of this member's own, at a start: what the log
- * of the group has forgotten. The member's vote is carried over, so it cannot vote twice; a crash at any
- * moment leaves what the next start goes on from.
+ * Puts a store that was fetched from the leader in the place of this member's own, before the shard is
+ * opened. The vote stays, and so does a log that leads through the snapshot: the member forgets nothing that
+ * it promised. A crash at any moment leaves what the next start goes on from.
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeSync,
-} from 'node:fs'
+import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
-import Database from 'better-sqlite3'
-import type { StoredVote } from '../log/frame.ts'
+import { readIfThere } from '@hopbine/common/pki/pki-folder.ts'
 import { realLogDisk } from '../log/log-disk.ts'
+import { firstIndexOf } from '../log/segment.ts'
 import { SegmentedLog } from '../log/segmented-log.ts'
 import { syncPath } from '../log/sync-path.ts'
-import { NOBODY } from '../raft/messages.ts'
+import type { SnapshotFacts } from '../raft/messages.ts'
+import type { SnapshotOffer } from '../raft/snapshot-transfer.ts'
+import { encodeConfiguration } from '../replica/stored-entries.ts'
 
-interface Place {
-  readonly index: number
-  readonly term: number
+/** What is being fetched, below the folder of the shard. `complete` is there once the checksum was right. */
+export function incomingPaths(shard: string): Record<'folder' | 'store' | 'offer' | 'complete', string> {
+  const folder = join(shard, 'incoming')
+  const inside = (name: string): string => join(folder, name)
+  return { folder, store: inside('store.db'), offer: inside('offer.json'), complete: inside('complete') }
 }
 
-/** What was fetched, below the folder of the shard. */
-export function incomingPaths(folder: string): { folder: string; store: string; complete: string } {
-  const incoming = join(folder, 'incoming')
-  return { folder: incoming, store: join(incoming, 'store.db'), complete: join(incoming, 'complete') }
+/** Which image the staging file is a part of. */
+export function stagedOffer(folder: string): SnapshotOffer | undefined {
+  const text = readIfThere(incomingPaths(folder).offer)
+  return text === undefined ? undefined : (JSON.parse(text) as SnapshotOffer)
 }
 
-/** Nothing where nothing whole was fetched. Throws CORRUPT for a store that is no sound one. */
-export async function installFetched(folder: string, logger: Logger): Promise<void> {
+/** Does nothing unless a whole image was fetched; a part of one stays, to be resumed. */
+export async function installFetched(folder: string, logger: Logger, segmentBytes?: number): Promise<void> {
   const incoming = incomingPaths(folder)
-  if (!existsSync(incoming.complete)) return rmSync(incoming.folder, { recursive: true, force: true })
-  const vote = await keepVote(folder)
-  const store = join(folder, 'store.db')
-  if (existsSync(incoming.store)) {
-    placeOf(incoming.store)
-    rmSync(join(folder, 'log'), { recursive: true, force: true })
-    for (const ending of ['-wal', '-shm']) rmSync(`${store}${ending}`, { force: true })
-    renameSync(incoming.store, store)
-    syncPath(folder)
+  if (!existsSync(incoming.complete)) return
+  const snapshot = stagedOffer(folder)?.snapshot
+  if (snapshot === undefined || isOvertaken(folder, snapshot)) logger.info({}, 'snapshot-dropped')
+  else {
+    replaceStore(folder)
+    const { index, term, configuration } = snapshot
+    const log = new SegmentedLog(realLogDisk(join(folder, 'log')), segmentBytes)
+    await log.openBehindSnapshot({ firstIndex: index, term }, [
+      { index, bytes: encodeConfiguration(configuration) },
+    ])
+    await log.close()
+    logger.info({ index, term }, 'snapshot-installed')
   }
-  const { index, term } = placeOf(store)
-  const log = new SegmentedLog(realLogDisk(join(folder, 'log')))
-  await log.open(index, term)
-  if (log.vote === undefined) {
-    log.appendVote(vote)
-    await new Promise<void>((resolve, reject) =>
-      log.sync(error => (error === null ? resolve() : reject(error))),
-    )
-  }
-  await log.close()
-  rmSync(incoming.folder, { recursive: true, force: true })
+  rmSync(incoming.folder, { recursive: true })
   syncPath(folder)
-  logger.info({ index, term }, 'snapshot-installed')
 }
 
-/** The vote that the log holds, written down before the log goes. */
-async function keepVote(folder: string): Promise<StoredVote> {
-  const path = join(incomingPaths(folder).folder, 'vote.json')
-  if (existsSync(path)) return JSON.parse(readFileSync(path, 'utf8')) as StoredVote
-  const { index, term } = placeOf(join(folder, 'store.db'))
-  const log = new SegmentedLog(realLogDisk(join(folder, 'log')))
-  await log.open(index, term)
-  const newest = Math.max(log.vote?.term ?? 0, log.lastTerm, term)
-  const vote = log.vote?.term === newest ? log.vote : { term: newest, vote: NOBODY }
-  await log.close()
-  writeDurably(path, JSON.stringify(vote))
-  return vote
+/** The member caught up by another leader's log meanwhile, and has cut its own behind the snapshot. */
+function isOvertaken(folder: string, { index }: SnapshotFacts): boolean {
+  const first = realLogDisk(join(folder, 'log'))
+    .list()
+    .find(name => name.endsWith('.log'))
+  return first !== undefined && firstIndexOf(first) > index + 1
 }
 
-/** The entry that a store stands for. */
-function placeOf(path: string): Place {
-  const db = new Database(path)
-  try {
-    const row = db.prepare<[], Place>('SELECT applied_index AS "index", applied_term AS term FROM meta').get()
-    if (row === undefined) throw new Error('it has no meta row')
-    return row
-  } catch (error) {
-    throw new FsError(
-      'CORRUPT',
-      `${path} is no sound store: ${(error as Error).message}`,
-      {},
-      { cause: error },
-    )
-  } finally {
-    db.close()
-  }
-}
-
-/** Replaces a small file, durably. */
-export function writeDurably(path: string, text: string): void {
-  const file = openSync(`${path}.new`, 'w', 0o600)
-  try {
-    writeSync(file, text)
-    fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  renameSync(`${path}.new`, path)
-  syncPath(join(path, '..'))
+function replaceStore(folder: string): void {
+  const fetched = incomingPaths(folder).store
+  if (!existsSync(fetched)) return
+  const store = join(folder, 'store.db')
+  for (const ending of ['-wal', '-shm']) rmSync(`${store}${ending}`, { force: true })
+  // The new file must never be found beside the old WAL.
+  syncPath(folder)
+  renameSync(fetched, store)
+  syncPath(folder)
 }

@@ -6,8 +6,8 @@
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { noteSoftState } from '../operations/note-soft-state.ts'
 import type { Replica } from '../replica/replica.ts'
-import type { Mark, PromptMark } from './caching-mark.ts'
-import type { Remembered } from './locks/remembered-sessions.ts'
+import { CACHES_MARK, CachingMark, type Mark, type PromptMark } from './caching-mark.ts'
+import { type Remembered, RememberedSessions } from './locks/remembered-sessions.ts'
 
 const CACHES = 'caches'
 const LOCKS = 'locks '
@@ -74,6 +74,19 @@ export class SuccessorNotes {
       catchUp: () => undefined,
     }
   }
+}
+
+/** A namenode that has become a group moves what it told itself by files into the rows of the shard. */
+export async function inheritMarks(replica: Replica, folder: string, logger: Logger): Promise<void> {
+  const caches = new CachingMark(folder, CACHES_MARK)
+  const locks = new RememberedSessions(folder, ({ message }) => logger.warn({ message }, 'mark-not-removed'))
+  const added = [...(caches.isSet ? [CACHES] : []), ...[...locks.all].map(clientId => LOCKS + clientId)]
+  if (added.length === 0) return
+  // Files that a crash left behind were inherited before anybody could join.
+  if (replica.state.roster.present.length === 1)
+    await replica.proposeOwn(noteSoftState, { added, removed: [] })
+  caches.clear()
+  for (const clientId of [...locks.all]) locks.delete(clientId)
 }
 
 /** Of what nobody tells a successor: it counts as so. */

@@ -10,6 +10,7 @@ import { FIRST_SEQUENCE, ORPHAN_INODE, RECLAIM_INODE, ROOT_INODE } from '@hopbin
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import Database from 'better-sqlite3'
 import { LINK_KIND, SCHEMA, SCHEMA_VERSION } from './schema.ts'
+import { ROSTER_SCHEMA, Roster } from './tables/roster.ts'
 import { TENANCY_SCHEMA } from './tenancy/tables.ts'
 
 export type Db = Database.Database
@@ -28,6 +29,8 @@ export interface FirstState {
   readonly group: string
   /** Time of birth, seconds since 1970. */
   readonly seconds: number
+  /** The first cluster version of a group. */
+  readonly version?: number
 }
 
 /**
@@ -82,6 +85,7 @@ function addWhatCameLater(db: Db): void {
       inode_id INTEGER NOT NULL REFERENCES entry (id), name TEXT NOT NULL, value BLOB NOT NULL,
       PRIMARY KEY (inode_id, name)
     ) STRICT, WITHOUT ROWID;
+    ${ROSTER_SCHEMA}
     CREATE TABLE IF NOT EXISTS leader_note (note TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
     CREATE INDEX IF NOT EXISTS entry_link ON entry (target) WHERE kind = ${LINK_KIND};
     INSERT OR IGNORE INTO entry
@@ -101,6 +105,8 @@ function addWhatCameLater(db: Db): void {
 function createSchema(db: Db, first: FirstState): void {
   db.transaction(() => {
     db.exec(SCHEMA)
+    db.exec(ROSTER_SCHEMA)
+    if (first.version !== undefined) new Roster(db).raiseVersion(first.version)
     db.pragma(`user_version = ${SCHEMA_VERSION}`)
     db.prepare('INSERT INTO meta VALUES (1, ?, 0, 0, ?, 1, ?, ?)').run(
       first.shard,

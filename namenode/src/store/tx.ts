@@ -19,6 +19,7 @@ import { DirectoryRows } from './tables/directory-rows.ts'
 import { EntryTable } from './tables/entry-table.ts'
 import { LeaderNotes } from './tables/leader-notes.ts'
 import { MetaRow } from './tables/meta-row.ts'
+import { Roster } from './tables/roster.ts'
 import { XattrTable } from './tables/xattr-table.ts'
 import { type TenancyTables, tenancyTables } from './tenancy/tables.ts'
 
@@ -61,6 +62,7 @@ export class Tx {
   readonly tombstones: TombstoneTable
   readonly sessions: Sessions
   readonly leases: DirectoryLeases
+  readonly roster: Roster
   readonly notes: LeaderNotes
   readonly datanodes: DatanodeTable
   readonly feed: ChangeFeed
@@ -90,6 +92,7 @@ export class Tx {
     this.tombstones = new TombstoneTable(db)
     this.sessions = new Sessions(db)
     this.leases = new DirectoryLeases(db, directories)
+    this.roster = new Roster(db)
     this.notes = new LeaderNotes(db)
     this.datanodes = new DatanodeTable(db)
     this.feed = new ChangeFeed(db, keep)

@@ -1,0 +1,54 @@
+/**
+ * How a namenode becomes a member: a newcomer enrols and fetches its first state, and a namenode that was
+ * alone makes itself a group of one when the first newcomer is announced. Each step may be repeated.
+ */
+import { randomBytes } from 'node:crypto'
+import { existsSync, mkdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { FsError } from '@hopbine/common/base/errors.ts'
+import { readIfThere, writeWhole } from '@hopbine/common/pki/pki-folder.ts'
+import { enrolNamenode } from '@hopbine/common/protocol/members.ts'
+import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
+import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
+import type { Member } from '../../cluster/members.ts'
+import { noteMembers, raiseVersion } from '../../operations/group-members.ts'
+import type { Replica } from '../../replica/replica.ts'
+import { readMembership, writeMembership } from '../membership.ts'
+import type { Reopen } from '../reopening.ts'
+import { acceptedVersion, advertisedHost, type GroupConfig } from './group-member.ts'
+
+type Place = Omit<Member, 'id'>
+
+/**
+ * Gets an empty folder its number in a group; its next start fetches the state. A folder that has a number
+ * keeps it. Throws ALREADY_EXISTS for the folder of a namenode without a group, and what `enrolNamenode`
+ * does.
+ */
+export async function enrol(dataDir: string, group: Pick<RpcCaller, 'call'>, own: Place): Promise<number> {
+  const known = readMembership(dataDir)
+  if (known !== undefined) return known.self
+  if (existsSync(join(dataDir, 'shard-0', 'store.db'))) {
+    throw new FsError('ALREADY_EXISTS', `${dataDir} holds a filesystem of its own: join with an empty folder`)
+  }
+  mkdirSync(dataDir, { recursive: true, mode: 0o700 })
+  const keyFile = join(dataDir, 'joining.key')
+  const key = readIfThere(keyFile) ?? randomBytes(16).toString('hex')
+  writeWhole(keyFile, key)
+  const { id, members } = await group.call(enrolNamenode, { ...own, key, version: PROTOCOL_VERSION })
+  writeMembership(dataDir, { self: id, voters: [], seeds: members, isNew: true })
+  rmSync(keyFile)
+  return id
+}
+
+/** Has a namenode without a group open again as the only voter of one. Throws INVALID_ARGUMENT. */
+export function growIntoGroup(config: GroupConfig, replica: Replica, reopen: Reopen): void {
+  const { roster } = replica.state
+  const self = roster.present[0]?.id ?? roster.nextId
+  const host = advertisedHost(config, self)
+  const version = acceptedVersion(config, noteMembers.method.since)
+  reopen(async ({ port }) => {
+    await replica.proposeOwn(raiseVersion, { version })
+    await replica.proposeOwn(noteMembers, { found: [{ id: self, host, port }], left: [] })
+    writeMembership(config.dataDir, { self, voters: [self] })
+  })
+}
