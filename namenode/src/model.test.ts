@@ -3,7 +3,7 @@
  * Random sequences of all metadata operations by several users, on two replicas and on a real one that
  * crashes and restarts, against a model of plain objects.
  */
-import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
+import { IS_FULL_LENGTH, randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { CLIENTS, type Executor } from './testing/executor.ts'
@@ -11,6 +11,8 @@ import { ModelDriver } from './testing/model-driver.ts'
 import { type ModelStep, type PathChoice, STEP_KINDS } from './testing/model-step.ts'
 import { ReplicaExecutor } from './testing/replica-executor.ts'
 import { ShardExecutor } from './testing/shard-executor.ts'
+
+const RUNS = IS_FULL_LENGTH ? 300 : 50
 
 /** Few names, so that paths meet. */
 const path: fc.Arbitrary<PathChoice> = fc.record({
@@ -55,10 +57,10 @@ async function run(executor: Executor, sequence: readonly ModelStep[]): Promise<
 
 t.test('two replicas do what the model does, and both the same', async t => {
   const property = fc.asyncProperty(steps, sequence => run(new ShardExecutor(), sequence))
-  await t.resolves(fc.assert(property, randomRuns(100)))
+  await t.resolves(fc.assert(property, randomRuns(RUNS)))
 })
 
 t.test('a replica that crashes and replays its log does what the model does', async t => {
   const property = fc.asyncProperty(steps, async sequence => run(await ReplicaExecutor.open(), sequence))
-  await t.resolves(fc.assert(property, randomRuns(100)))
+  await t.resolves(fc.assert(property, randomRuns(RUNS)))
 })

@@ -15,6 +15,8 @@ export interface TestFile {
 }
 
 const TIMEOUT_SECONDS = 300
+/** Tests at full length have so many times as long. */
+const LENGTH_FACTOR = process.env.HOPBINE_TEST_FULL === '1' ? 10 : 1
 const HEAD_LINES = 10
 
 /** All test files, those that declare long times first, so that they do not end the run on their own. */
@@ -29,7 +31,7 @@ function readHead(root: string, path: string): TestFile {
   const declared = /^\/\/ test-timeout-seconds: (\d+)\b/m.exec(head)?.[1]
   return {
     path,
-    timeoutSeconds: declared === undefined ? TIMEOUT_SECONDS : Number(declared),
+    timeoutSeconds: Number(declared ?? TIMEOUT_SECONDS) * LENGTH_FACTOR,
     alone: /^\/\/ test-alone\b/m.test(head),
   }
 }

@@ -1,9 +1,9 @@
 /** The members of a group of namenodes that a cluster of ours runs: where they are, and which one leads. */
-import { createServer } from 'node:net'
 import { userInfo } from 'node:os'
 import type { ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { groupStatus } from '@hopbine/common/protocol/raft.ts'
 import { RpcClient } from '@hopbine/common/rpc/client.ts'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import { drawFirstFacts, foundMember, readMembership } from '@hopbine/namenode/server/membership.ts'
 import { BenchError } from '../failure.ts'
 import type { HomeFolder } from './home-folder.ts'
@@ -91,15 +91,4 @@ export class Group {
       await new Promise(resolve => setTimeout(resolve, LOOK_MS))
     }
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports: number[] = []
-  for (const server of servers) {
-    await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-    ports.push((server.address() as { port: number }).port)
-  }
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))))
-  return ports
 }

@@ -3,6 +3,7 @@
  * must always hold the same, and another session must find it in the end.
  */
 import type { FileHandle, FileSystem } from '@hopbine/client/index.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { bootInProcess } from '../cluster/in-process.ts'
@@ -138,7 +139,7 @@ t.test('any sequence of calls reads and ends like the same on one buffer', async
     if (!found.equals(model.content)) throw new Error('another session reads something else')
     await fs.delete(path)
   })
-  await t.resolves(fc.assert(property, { numRuns: RUNS, endOnFailure: true }))
+  await t.resolves(fc.assert(property, { ...randomRuns(RUNS), endOnFailure: true }))
 })
 
 t.test('no restart of a server changes what a handle reads or what stays', async t => {
@@ -164,5 +165,5 @@ t.test('no restart of a server changes what a handle reads or what stays', async
     if (!found.equals(model.content)) throw new Error('another session reads something else')
     await fs.delete(path)
   })
-  await t.resolves(fc.assert(property, { numRuns: Math.ceil(RUNS / 2), endOnFailure: true }))
+  await t.resolves(fc.assert(property, { ...randomRuns(Math.ceil(RUNS / 2)), endOnFailure: true }))
 })

@@ -1,11 +1,11 @@
 // test-timeout-seconds: 600
 /** Random steps with ACLs by several users, on a mount and on a local filesystem: no difference. */
 import { spawnSync } from 'node:child_process'
-import { randomInt } from 'node:crypto'
 import { chmodSync, mkdtempSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
 import { ACL_STEPS } from './acl-steps.ts'
@@ -43,7 +43,7 @@ t.teardown(async () => {
   await rm(local, { recursive: true })
 })
 
-const first = randomInt(2 ** 30)
+const first = randomRuns(1).seed
 t.comment(`seed ${first}`)
 for (let seed = first; seed < first + SEEDS; seed++) {
   t.test(`seed ${seed - first} after the first gives the same answers and the same ACLs`, async t => {

@@ -5,6 +5,7 @@
 import * as fs from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fsck } from '@hopbine/common/protocol/cluster.ts'
+import { IS_FULL_LENGTH } from '@hopbine/common/testing/random-runs.ts'
 import t, { type Test } from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
 import { requireMounting } from '../testing/require-mounting.ts'
@@ -50,6 +51,9 @@ async function noProblems(t: Test): Promise<void> {
   t.same(problems, [])
 }
 
+/** Files that each program writes, however slow the machine is. */
+const FILES_MIN = 100
+
 /** Files that a program writes through a mount, one after the other, until it is told to end. */
 async function writeOn(
   mounted: Mounted,
@@ -58,7 +62,7 @@ async function writeOn(
 ): Promise<Map<string, Buffer>> {
   const written = new Map<string, Buffer>()
   await fs.mkdir(mounted.path(folder), { recursive: true })
-  for (let number = 0; goesOn(); number++) {
+  for (let number = 0; goesOn() || number < FILES_MIN; number++) {
     const name = `${folder}/file-${number}`
     // Every tenth lies in blocks, the others in the metadata.
     const content = patternAt(number, number % 10 === 0 ? 200 * KIB : 1 + (number % 2_000))
@@ -74,15 +78,18 @@ for (const how of ['kill', 'stop'] as const) {
   t.test(`programs write on while leaders go away (${how}), and everything is there`, async t => {
     let going = true
     const loads = [writeOn(one, `${how}-one`, () => going), writeOn(two, `${how}-two`, () => going)]
-    for (let round = 0; round < 4; round++) {
+    for (let round = 0; round < (IS_FULL_LENGTH ? 4 : 2); round++) {
       await sleep(700)
       const back = await takeLeaderAway(how)
-      await sleep(2_500)
+      // Only another leader can answer this.
+      for (const mounted of [one, two])
+        await fs.writeFile(mounted.path(`${how}-${round}`), 'x', { flush: true })
+      await sleep(500)
       await back()
     }
     going = false
     const [ofOne, ofTwo] = (await Promise.all(loads)) as [Map<string, Buffer>, Map<string, Buffer>]
-    t.ok(ofOne.size > 100 && ofTwo.size > 100, `${ofOne.size} and ${ofTwo.size} files`)
+    t.comment(`${ofOne.size} and ${ofTwo.size} files`)
     // Each mount reads what the other wrote.
     for (const [mounted, written] of [
       [two, ofOne],

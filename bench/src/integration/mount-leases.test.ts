@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { FileSystem } from '@hopbine/client/index.ts'
-import { randomRuns, SeededNumbers } from '@hopbine/common/testing/random-runs.ts'
+import { IS_FULL_LENGTH, randomRuns, SeededNumbers } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
 import { requireMounting } from '../testing/require-mounting.ts'
@@ -22,6 +22,10 @@ import { Mounted } from './mounted.ts'
 const HOPBINE = fileURLToPath(new URL('../../../scripts/hopbine', import.meta.url))
 const KIB = 1024
 const MIB = 1024 * KIB
+const KILLS = IS_FULL_LENGTH ? 20 : 3
+const STEPS = IS_FULL_LENGTH ? 10_000 : 1_000
+/** The end is promised within 15 s. On a busy machine it still comes before the calls' own time-out. */
+const END_SECONDS_MAX = IS_FULL_LENGTH ? 15 : 29
 
 requireMounting(t, 'NOTHING OF DIRECTORY LEASES WAS TESTED')
 
@@ -183,7 +187,7 @@ t.test('what a daemon had answered when it was killed is handed in by the next',
 })
 
 t.test('kills of the daemon at any moment lose nothing that was closed', async t => {
-  for (let round = 0; round < 6; round++) {
+  for (let round = 0; round < KILLS; round++) {
     const folder = `round${round}`
     await fs.mkdir(one.path(folder))
     const closed: string[] = []
@@ -255,7 +259,7 @@ for (const [ending, isStopped] of [
       await one.stop()
     }
     const seconds = (performance.now() - startedMs) / 1000
-    t.ok(seconds <= 15, `${seconds} s with ${count} files`)
+    t.ok(seconds <= END_SECONDS_MAX, `${seconds} s with ${count} files`)
     t.match(one.said, /journal-left-to-the-next-mount/)
     await held?.close().catch((error: unknown) => t.match(error, { code: 'ENOTCONN' }))
     wake?.()
@@ -298,7 +302,7 @@ t.test('a random history over two mounts is what one local disk would answer', a
   await fs.mkdir(one.path('history'))
   const history = new FileHistory(new SeededNumbers(seed))
   const mounts = [one.path('history'), two.path('history')]
-  for (let count = 0; count < 2_000; count++) {
+  for (let count = 0; count < STEPS; count++) {
     const { step, what, actor } = history.draw(2)
     const expected = await history.run(step, local)
     const found = await history.run(step, mounts[actor] as string)

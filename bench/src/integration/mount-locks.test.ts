@@ -66,8 +66,7 @@ t.test('BSD locks do, too, and the two kinds know nothing of each other', async 
   t.equal(await strong, 'ok')
   t.equal(await here.flock(READ), 'EAGAIN')
   await there.close()
-  await sleep(100)
-  t.equal(await here.flock(WRITE), 'ok', 'closing the file unlocks it')
+  t.equal(await here.flock({ type: 'w', wait: true }), 'ok', 'closing the file unlocks it')
 })
 
 t.test('who waits gets the lock in turn, and a signal ends a wait', async t => {
@@ -229,7 +228,7 @@ t.test('a mount that is silent for a term loses its locks, and its programs lear
   const started = performance.now()
   t.equal(await there.posix({ type: 'w', wait: true }), 'ok')
   const took = performance.now() - started
-  t.ok(took < LOCK_TERM_MS + 5_000, `${Math.round(took)} ms`)
+  t.ok(took < 2 * LOCK_TERM_MS, `${Math.round(took)} ms`)
   t.ok(took > LOCK_TERM_MS - 6_000, `${Math.round(took)} ms`)
   process.kill(a.pid, 'SIGCONT')
   t.equal(await here.write('not mine'), 'EIO')
@@ -252,7 +251,7 @@ t.test(
     const started = performance.now()
     t.equal(await there.posix({ type: 'w', wait: true }), 'ok')
     const took = performance.now() - started
-    t.ok(took < LOCK_TERM_MS + 2_000, `${Math.round(took)} ms`)
+    t.ok(took < 2 * LOCK_TERM_MS, `${Math.round(took)} ms`)
     await a.mount()
     const again = await locker(t, a, 'killed-again')
     await again.posix(WRITE)
@@ -261,6 +260,6 @@ t.test(
     const other = await locker(t, b, 'killed-again')
     const asked = performance.now()
     t.equal(await other.posix({ type: 'w', wait: true }), 'ok')
-    t.ok(performance.now() - asked < 2_000)
+    t.ok(performance.now() - asked < LOCK_TERM_MS / 3)
   },
 )

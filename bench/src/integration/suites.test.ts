@@ -1,20 +1,21 @@
 // test-timeout-seconds: 1200
 /**
- * A tenth of the outside suites that need no package of Debian, on two mounts of an own installation. It
+ * A short run of the outside suites that need no package of Debian, on two mounts of an own installation. It
  * builds fsx where it is missing, once on a machine.
  */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { IS_FULL_LENGTH } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { mountHindrance } from './mounted.ts'
 
 const SCRIPT = fileURLToPath(new URL('../../../scripts/suites', import.meta.url))
-/** Cases of each: five seeds by three ways and two files at once; one. */
-const SUITES = { fsx: 17, git: 1 } as const
+/** Cases of each: each seed in three ways and two files at once; one. */
+const SUITES = { fsx: IS_FULL_LENGTH ? 17 : 5, git: 1 } as const
 
 const run = promisify(execFile)
-t.setTimeout(1_200_000)
+t.setTimeout(IS_FULL_LENGTH ? 12_000_000 : 1_200_000)
 
 async function hindrance(suite: string): Promise<string | undefined> {
   const mounting = mountHindrance()
@@ -27,14 +28,14 @@ async function hindrance(suite: string): Promise<string | undefined> {
 
 for (const [suite, cases] of Object.entries(SUITES)) {
   const missing = await hindrance(suite)
-  const name = `a tenth of ${suite} finds nothing wrong`
+  const name = `${suite} finds nothing wrong`
   if (missing !== undefined) {
     t.comment(`${suite.toUpperCase()} WAS NOT RUN: ${missing}`)
     t.pass(name, { skip: missing })
     continue
   }
   t.test(name, async t => {
-    const { stdout, stderr } = await run(SCRIPT, ['--quick', suite]).catch(
+    const { stdout, stderr } = await run(SCRIPT, IS_FULL_LENGTH ? [suite] : ['--quick', suite]).catch(
       (error: { stdout: string; stderr: string }) => error,
     )
     const lines = stdout.trim().split('\n')

@@ -1,4 +1,6 @@
 // test-timeout-seconds: 600
+
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { runPlanted, runSeeds } from './command.ts'
 import { PLANTED_BUGS } from './planted-bugs.ts'
@@ -17,7 +19,7 @@ const RUN = { seconds: 30, calls: 5, trace: undefined, history: undefined }
 
 t.test(`${SEEDS} seeds break no rule, and every group comes right afterwards`, async t => {
   const told: string[] = []
-  const seed = 1 + Math.floor(Math.random() * 1_000_000)
+  const seed = 1 + (randomRuns(1).seed % 1_000_000)
   t.comment(`seeds from ${seed} on`)
   const report = runSeeds({ ...RUN, seed, seeds: SEEDS }, text => told.push(text))
   t.comment(JSON.stringify(report))

@@ -162,7 +162,7 @@ export const SOAK_RUNS: readonly SoakRun[] = [
   {
     name: 'mixed',
     workload: 'mixed',
-    args: ['--seconds', '600', '--kills', '10'],
+    args: ['--seconds', '3600', '--kills', '100'],
     tenth: ['--seconds', '30', '--kills', '3'],
     bars: [
       { ...noErrors, name: 'mixed load on a mount: no step fails' },

@@ -2,6 +2,7 @@
  * `scripts/soak`: runs what shows the bars of the project and prints PASS or MISS with the figure for each.
  * It measures nothing itself; reports go to a folder, one file for each run.
  */
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { COMMON_OPTIONS } from '../common-options.ts'
@@ -16,6 +17,7 @@ const OPTIONS = [
   { name: 'tenth', type: 'flag', sentence: 'A tenth of each; only bars that any machine can meet decide.' },
   { name: 'only', type: 'text', sentence: `Runs to make, with commas: ${SOAK_RUNS.map(run => run.name)}.` },
   { name: 'results', type: 'text', sentence: 'Folder for the reports. Default: they are not kept.' },
+  { name: 'tests', type: 'flag', sentence: 'Instead: all tests, at full length and with fresh seeds.' },
   { name: 'list', type: 'flag', sentence: 'Show the commands and make no run.' },
   { name: 'help', type: 'flag', sentence: 'Show this.' },
 ] as const satisfies readonly OptionRow[]
@@ -31,6 +33,7 @@ async function main(args: readonly string[]): Promise<number> {
     process.stdout.write(`${['Usage: scripts/soak [OPTIONS]', ...optionLines(OPTIONS)].join('\n')}\n`)
     return 0
   }
+  if (values.tests) return runTests()
   const runs = chosen(values.only)
   const settings: Settings = { part: values.tenth ? 'tenth' : 'whole', results: values.results }
   let missed = 0
@@ -41,6 +44,11 @@ async function main(args: readonly string[]): Promise<number> {
   if (values.list) return 0
   process.stdout.write(missed === 0 ? 'every bar that decides is met\n' : `${missed} bars are missed\n`)
   return missed === 0 ? 0 : 1
+}
+
+function runTests(): number {
+  const env = { HOPBINE_TEST_SEED: 'fresh', ...process.env, HOPBINE_TEST_FULL: '1' }
+  return spawnSync(join(import.meta.dirname, '../../../scripts/test'), { env, stdio: 'inherit' }).status ?? 1
 }
 
 /** Returns how many of the bars that decide are missed. */

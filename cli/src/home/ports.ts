@@ -4,8 +4,8 @@
  * ports.
  */
 import { existsSync, readFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isFree } from '@hopbine/common/rpc/free-ports.ts'
 import type { HomeLayout } from './layout.ts'
 import { writeWhole } from './write-whole.ts'
 
@@ -64,25 +64,4 @@ async function freePort(port: unknown, host: string, deadline: number): Promise<
     await sleep(POLL_MS)
   }
   return port
-}
-
-/** So many ports that nobody had a moment ago. */
-export async function freePorts(host: string, count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports: number[] = []
-  for (const server of servers) {
-    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, host, resolve))
-    const address = server.address()
-    if (typeof address === 'object' && address !== null) ports.push(address.port)
-  }
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))))
-  return ports
-}
-
-function isFree(port: number, host: string): Promise<boolean> {
-  return new Promise(resolve => {
-    const server = createServer()
-    server.once('error', () => resolve(false))
-    server.listen(port, host, () => server.close(() => resolve(true)))
-  })
 }

@@ -82,7 +82,7 @@ export function run(args: readonly string[], options?: RunOptions): Promise<Ende
 export async function until(
   what: string,
   holds: () => boolean | Promise<boolean>,
-  limitMs = 20_000,
+  limitMs = 90_000,
 ): Promise<void> {
   const deadline = performance.now() + limitMs
   while (!(await holds())) {

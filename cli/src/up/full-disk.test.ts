@@ -38,7 +38,7 @@ async function isReadOnly(): Promise<boolean> {
 
 /** Takes every byte that the disk has left. */
 function fill(path: string): void {
-  const file = openSync(path, 'w')
+  const file = openSync(path, 'a')
   try {
     for (const size of [MIB, 4096]) while (writes(file, Buffer.alloc(size)));
   } finally {
@@ -97,8 +97,11 @@ t.test('a disk that is full', { skip }, async t => {
   })
 
   await t.test('to the last byte still serves reads', async t => {
-    fill(join(disk, 'ballast'))
-    await until('the namenode has seen it', async () => (await refusal()).includes(' has 0 bytes left'))
+    await until('the namenode has seen it', async () => {
+      // Again and again: a checkpoint, or the blocks of the refused file, may give some room back.
+      fill(join(disk, 'ballast'))
+      return (await refusal()).includes(' has 0 bytes left')
+    })
     await readsGoOn('with no byte left')
     t.match(await installation.fs('-rm', '-skipTrash', '/1'), { code: 1, err: REFUSED })
     rmSync(join(disk, 'ballast'))

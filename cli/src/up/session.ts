@@ -3,8 +3,9 @@
  * serves, notices for people. It takes no lock and reads no command line.
  */
 import { existsSync, renameSync, rmSync, statSync } from 'node:fs'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import { CommandError, EXIT } from '../exit.ts'
-import { freePorts, rememberedPorts, rememberPorts } from '../home/ports.ts'
+import { rememberedPorts, rememberPorts } from '../home/ports.ts'
 import type { PreparedHome } from '../home/prepare.ts'
 import type { UpFile, UpNamenode, UpRole } from '../home/up-file.ts'
 import { writeWhole } from '../home/write-whole.ts'
@@ -93,7 +94,7 @@ async function start(options: SessionOptions, supervisor: Supervisor, ports: Por
 /** Members of a group must know of each other where they are before they start. */
 async function givePorts({ sockets, port, metricsPort }: SessionOptions, ports: Ports): Promise<void> {
   const roles = sockets.map((_, index) => memberRole(index + 1))
-  const free = await freePorts(LOOPBACK, roles.length)
+  const free = await freePorts(roles.length, LOOPBACK)
   for (const [index, role] of roles.entries()) {
     const last = ports.get(role)
     const isFirst = index === 0

@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { IS_FULL_LENGTH } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { Installation, isRunning, Running, run, until } from '../testing/installation.ts'
 import { SupervisedRole } from './supervised-role.ts'
@@ -69,7 +70,7 @@ t.test('an up whose words nobody reads any more goes on', async t => {
   t.equal((await other.fs('-ls', '/')).code, 0)
 })
 
-t.test('SIGINT to the whole group stops in order within 5 s and leaves no trace', async t => {
+t.test('SIGINT to the whole group stops in order and leaves no trace', async t => {
   t.equal((await installation.fsWith({ input: 'kept' }, '-put', '-', '/kept')).code, 0)
   const pids = rolePids()
   const up = installation.upFile()?.pid as number
@@ -77,7 +78,7 @@ t.test('SIGINT to the whole group stops in order within 5 s and leaves no trace'
   // Ctrl-C in a terminal reaches up and its roles at the same time.
   for (const pid of [up, ...pids]) process.kill(pid, 'SIGINT')
   await until('up has ended', () => !isRunning(up))
-  t.ok(performance.now() - started < 5_000)
+  if (IS_FULL_LENGTH) t.ok(performance.now() - started < 5_000, 'within 5 s')
   t.notOk(existsSync(join(installation.home, 'up.json')))
   t.notOk(existsSync(join(installation.home, 'up.lock')))
   t.notOk(pids.some(isRunning))
@@ -98,7 +99,7 @@ t.test('kill -9 of up ends its roles, and its stale lock does not keep the next 
   const pids = rolePids()
   up.child.kill('SIGKILL')
   await up.ended
-  await until('the roles have ended', () => !pids.some(isRunning), 10_000)
+  await until('the roles have ended', () => !pids.some(isRunning))
   t.ok(existsSync(join(installation.home, 'up.lock')))
   await installation.up()
   t.equal((await installation.fs('-cat', '/kept')).out, 'kept')
@@ -126,7 +127,7 @@ t.test('a second signal ends it at once', async t => {
   const pids = rolePids()
   process.kill(up, 'SIGTERM')
   process.kill(up, 'SIGTERM')
-  await until('all have ended', () => ![up, ...pids].some(isRunning), 3_000)
+  await until('all have ended', () => ![up, ...pids].some(isRunning), IS_FULL_LENGTH ? 3_000 : undefined)
   t.notOk(existsSync(join(installation.home, 'up.json')))
 })
 

@@ -1,3 +1,4 @@
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import { BufferPool } from '@hopbine/common/wire/buffer-pool.ts'
 import fc from 'fast-check'
 import t from 'tap'
@@ -112,5 +113,5 @@ t.test('any sequence of writes and cuts reads like the same on an array', async 
     }
     return dirty.bytes === model.size && found.equals(expected) && pieced.equals(expected)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+  t.doesNotThrow(() => fc.assert(property, randomRuns(300)))
 })

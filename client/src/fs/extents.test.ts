@@ -1,4 +1,5 @@
 import type { Extent } from '@hopbine/common/protocol/types.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { clip, coalesce, ExtentList, firstEndingAfter } from './extents.ts'
@@ -78,5 +79,5 @@ t.test('any sequence of ranges reads like the same writes to an array', async t 
     t.same(new Map([...found].sort()), new Map([...model].sort()))
     return true
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 200 }))
+  t.doesNotThrow(() => fc.assert(property, randomRuns(200)))
 })

@@ -1,4 +1,5 @@
 import type { Extent } from '@hopbine/common/protocol/types.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { coalesce } from './extents.ts'
@@ -116,5 +117,5 @@ t.test('steps follow one another without gap, and gathers are bounded', async t 
     }
     return at === end
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+  t.doesNotThrow(() => fc.assert(property, randomRuns(300)))
 })

@@ -1,3 +1,4 @@
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { SmallContent } from './small-content.ts'
@@ -26,7 +27,7 @@ t.test('any sequence of writes and new sizes reads like the same on one buffer',
     }
     return small.length === length && small.bytes.equals(model.subarray(0, length))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+  t.doesNotThrow(() => fc.assert(property, randomRuns(300)))
 })
 
 t.test('content is small up to 64 KiB', async t => {

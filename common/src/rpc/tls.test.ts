@@ -11,6 +11,7 @@ import type { PkiFolder } from '../pki/pki-folder.ts'
 import { method } from '../protocol/method.ts'
 import type { HelloRequest } from '../protocol/session.ts'
 import { PROTOCOL_VERSION } from '../protocol/version.ts'
+import { randomRuns } from '../testing/random-runs.ts'
 import { TestAuthority } from '../testing/test-authority.ts'
 import { nothing, record, text } from '../wire/codec.ts'
 import { RpcClient } from './client.ts'
@@ -232,7 +233,7 @@ t.test('a revoked certificate ends its open connections and opens no more', asyn
   const { serialNumber } = (await NodeCredentials.load(`${authority.path}/d1`)).own
   authority.signer.enter({ serialNumber, role: 'datanode', id: 'd1', notAfterMs: Date.now() + DAY_MS })
   t.equal((await authority.signer.revoke('d1')).length, 1)
-  await sleep(2_500)
+  while (!mirror.reports.some(({ event }) => event === 'peer-ended')) await sleep(20)
   t.ok(
     mirror.reports.some(({ event, message }) => event === 'peer-ended' && /was revoked/.test(`${message}`)),
   )
@@ -316,7 +317,7 @@ t.test('openssl verifies the chain, and its client gets TLS 1.3 and nothing olde
 
 t.test('garbage and silence behind a first byte of TLS harm nobody', async t => {
   const { authority, port } = await served(t)
-  const seed = Math.floor(Math.random() * 2 ** 32)
+  const { seed } = randomRuns(1)
   let state = seed
   const next = (): number => {
     state = (Math.imul(state, 1664525) + 1013904223) >>> 0

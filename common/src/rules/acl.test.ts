@@ -1,14 +1,13 @@
 /** ACLs against the algorithm of acl(5), word for word over plain entries, and the forms of an ACL. */
-import { randomInt } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
 import { ACL_TAG, type AclEntry } from '../protocol/acl.ts'
+import { randomRuns } from '../testing/random-runs.ts'
 import { type FullAcl, inheritedMode, mapAcl } from './acl.ts'
 import { aclOfEntries, baseOfAcl, entriesOf, modifyAcl, removeFromAcl, withBase } from './acl-entries.ts'
 import { type Caller, grants } from './permission.ts'
 
-const seed = randomInt(2 ** 31)
-t.comment(`seed ${seed}`)
+const { seed } = randomRuns(1)
 
 const USERS = ['ada', 'bob', 'eve']
 const GROUPS = ['lab', 'ops', 'staff']

@@ -1,4 +1,5 @@
 import { link } from '@hopbine/common/protocol/metadata.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import type { TestSession } from '../testing/test-session.ts'
@@ -148,7 +149,7 @@ t.test('any sequence of links, renames and removals keeps names and counts toget
       shard.verify()
       return operator.summary('/').files === model.size
     }),
-    { numRuns: 40 },
+    randomRuns(40),
   )
 })
 

@@ -21,6 +21,8 @@ import { tellMember } from '@hopbine/common/protocol/raft.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import { RpcClient } from '@hopbine/common/rpc/client.ts'
 import { Connection, decodeFailure } from '@hopbine/common/rpc/connection.ts'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import { frameOf } from '@hopbine/common/testing/raw-client.ts'
 import { TestAuthority } from '@hopbine/common/testing/test-authority.ts'
 import { FRAME_KIND } from '@hopbine/common/wire/frame.ts'
@@ -32,7 +34,7 @@ import { ServedGroup } from './testing/served-group.ts'
 import { ServedNamenode } from './testing/served-namenode.ts'
 
 const HOST = '127.0.0.1'
-const SEED = Number(process.env.HOPBINE_TEST_SEED ?? Math.floor(Math.random() * 2 ** 31))
+const SEED = randomRuns(1).seed
 
 async function authorityFor(t: Test, validMs?: number): Promise<TestAuthority> {
   const authority = await TestAuthority.make(validMs)
@@ -142,7 +144,7 @@ t.test('a namenode that is killed around the answer gives one key one certificat
   // `used`: at the moment when the token is used up, and the answer is not sent yet.
   const moments = ['used', 'used', 400] as const
   for (const moment of moments) {
-    const port = 20_000 + Math.floor(Math.random() * 20_000)
+    const [port = 0] = await freePorts(1)
     const address = { host: HOST, port, tls: naked(authority) }
     let child = await startChild({ ...config, port, tls })
     t.teardown(() => kill(child))
@@ -186,7 +188,6 @@ function tokenUsed(folder: string, then: () => void): Promise<void> {
 }
 
 t.test('any bytes as a request to join end at worst their own connection', async t => {
-  t.comment(`seed ${SEED}, again: HOPBINE_TEST_SEED=${SEED}`)
   const authority = await authorityFor(t)
   const { port } = await served(t, authority)
   const token = invited(authority)

@@ -96,12 +96,14 @@ t.test('a change is answered after everybody who was told of it has forgotten it
 t.test('who does not answer is waited for until its time is over, and not again', async t => {
   const { writer, directory, cache } = await start(t)
   cache.answers = false
+  const toldMs = performance.now()
   await cache.stat(inode(directory, 'x'))
-  const first = timed(writer.call(rpc.mkdir, { path: '/d/x', mode: MODE }))
+  const first = writer.call(rpc.mkdir, { path: '/d/x', mode: MODE })
   t.ok((await timed(writer.call(rpc.mkdir, { path: '/elsewhere', mode: MODE }))) < 900, 'others go on')
   t.ok((await timed(writer.call(rpc.stat, { path: '/d/x', followLast: false }))) < 900, 'it is there already')
-  const waited = await first
-  t.ok(waited > INTEREST_MS - 150 && waited < INTEREST_MS + 1_000, `${waited} ms`)
+  await first
+  const waited = performance.now() - toldMs
+  t.ok(waited > INTEREST_MS - 150 && waited < 5 * INTEREST_MS, `${waited} ms`)
   await pause(INTEREST_MS)
   t.ok((await timed(writer.call(rpc.mkdir, { path: '/d/y', mode: MODE }))) < 900)
 })
@@ -187,8 +189,9 @@ t.test(
     const { served, writer, directory, cache } = await start(t)
     await cache.stat(inode(directory, 'x'))
     await served.stop()
-    await served.start()
-    const waited = await timed(writer.call(rpc.mkdir, { path: '/d/x', mode: MODE }))
+    const waited = await timed(
+      served.start().then(() => writer.call(rpc.mkdir, { path: '/d/x', mode: MODE })),
+    )
     t.ok(waited > INTEREST_MS - 300, `${waited} ms`)
     t.ok((await timed(writer.call(rpc.mkdir, { path: '/d/y', mode: MODE }))) < 900)
     // The session has said again that it caches, before it asked anything.

@@ -1,4 +1,5 @@
 import { KIND } from '@hopbine/common/protocol/types.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { RowCache } from './row-cache.ts'
@@ -40,8 +41,7 @@ const step = fc.oneof(
 )
 
 t.test('what the cache answers is the row that was put last and not dropped', async t => {
-  const seed = Math.floor(Math.random() * 2 ** 31)
-  t.comment(`seed ${seed}`)
+  const { seed } = randomRuns(1)
   const runs = fc.property(fc.array(step, { maxLength: 60 }), steps => {
     const cache = new RowCache(8)
     const truth = new Map<string, EntryRow>()

@@ -1,4 +1,5 @@
 import { type FileStatus, KIND } from '@hopbine/common/protocol/types.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { attributesOf, deviceOf, deviceText, entryType, kindOfType, TYPE } from './attributes.ts'
@@ -60,6 +61,7 @@ t.test('device numbers come back from their text', async t => {
       const text = `${major}:${minor}`
       return deviceText(deviceOf(text)) === text
     }),
+    randomRuns(100),
   )
   t.equal(
     attributesOf({ ...status, kind: KIND.charDevice, target: '4:64' }, 1, identity, undefined).device,

@@ -1,14 +1,13 @@
 /** The cookies of a directory against a listing that changes between any two calls. */
-import { randomInt } from 'node:crypto'
 import type { FileStatus } from '@hopbine/common/protocol/types.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { DirectoryReader, DOTS } from './directory-reader.ts'
 import { KernelCache } from './kernel-cache.ts'
 
-const seed = randomInt(2 ** 31)
-t.comment(`seed ${seed}`)
+const { seed } = randomRuns(1)
 
 /** A directory as the namenode lists it: in byte order, page by page. */
 const CACHE = new KernelCache(1_000)

@@ -1,4 +1,6 @@
 /** The table of inodes against a plain map, and how much memory a million of them take. */
+
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { NodeTable } from './node-table.ts'
@@ -31,6 +33,7 @@ t.test('it knows what a map would know, whatever comes and goes', async () => {
         todo.every(([, id]) => (table.find(id)?.inodeId ?? id) === id)
       )
     }),
+    randomRuns(100),
   )
 })
 

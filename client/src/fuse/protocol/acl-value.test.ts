@@ -1,3 +1,4 @@
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { decodeAcl, encodeAcl } from './acl-value.ts'
@@ -31,6 +32,7 @@ t.test('anything else is refused and never read beyond', async t => {
         return error instanceof ProtocolError && error.errno === 'EINVAL'
       }
     }),
+    randomRuns(100),
   )
   t.pass('whatever its length')
 })

@@ -1,5 +1,6 @@
 /** The codec against messages written by hand, and against garbage. */
-import { randomInt } from 'node:crypto'
+
+import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { ENTRY_BYTES, IN_HEADER_BYTES, OPCODE, type OperationName, OUT_HEADER_BYTES } from './constants.ts'
@@ -9,8 +10,7 @@ import { ProtocolError } from './message-reader.ts'
 import { negotiate } from './negotiate.ts'
 import type { Request } from './request.ts'
 
-const seed = randomInt(2 ** 31)
-t.comment(`seed ${seed}`)
+const { seed } = randomRuns(1)
 
 function message(name: OperationName, body: Buffer, unique = 6, nodeId = 1): Buffer {
   const header = Buffer.alloc(IN_HEADER_BYTES)

@@ -2,7 +2,7 @@
  * The session against a kernel that the test plays: what it answers, and what it does with what makes no
  * sense.
  */
-import { randomBytes, randomInt } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { makeLogger } from '@hopbine/common/base/log.ts'
@@ -67,13 +67,14 @@ const done = (request: Request): Reply => ({ parts: [encodeDone(request.header.u
 
 t.test('every request is answered once, in the order in which the answers are ready', async t => {
   const { kernel, session } = started(async request => {
-    await sleep(request.header.unique === 2 ? 20 : 1)
+    do await sleep(1)
+    while (request.header.unique === 2 && kernel.results.length === 0)
     return done(request)
   })
   kernel.send('statfs', 2)
   kernel.send('statfs', 4)
   t.equal(session.inFlight, 2)
-  await sleep(60)
+  while (kernel.results.length < 2) await sleep(1)
   t.same(kernel.results, [
     [4, 0],
     [2, 0],
@@ -105,8 +106,6 @@ t.test(
 )
 
 t.test('what nobody serves is ENOSYS; what makes no sense is refused or ignored, and counted', async t => {
-  const seed = randomInt(2 ** 31)
-  t.comment(`seed ${seed}`)
   const { kernel, session } = started(() => undefined)
   kernel.send('getxattr', 2, Buffer.from('\0\0\0\0\0\0\0\0user.x\0'))
   kernel.send('lookup', 4, Buffer.from('no end'))
@@ -131,10 +130,11 @@ t.test('an interrupted call is answered EINTR after a while, and its late answer
   kernel.send('lookup', 2, Buffer.from('name\0'))
   const interrupt = Buffer.alloc(8)
   interrupt.writeUInt32LE(2)
+  const moment = sleep(20)
   kernel.send('interrupt', 3, interrupt)
-  await sleep(20)
+  await moment
   t.same(kernel.results, [], 'a call about to be done is let finish')
-  await sleep(150)
+  while (kernel.results.length === 0) await sleep(5)
   t.same(kernel.results, [[2, errnoNumber('EINTR')]])
   t.equal(session.inFlight, 0)
   finish?.()

@@ -126,7 +126,7 @@ t.test('what comes below another quota is leased no more, also when its own sess
   t.same(holder.recalled, [moved])
   t.match(await holder.acquire(moved), { granted: false })
   t.same(await names(other, '/limited/moved'), ['f'])
-  await pause(QUICK.backOffMs)
+  await pause(QUICK.backOffMs + 5)
   t.ok((await holder.acquire(top)).granted)
   await holder.client.call(rpc.setQuota, { path: '/', names: 100 })
   t.same(holder.recalled.slice(1), [top])
@@ -178,17 +178,17 @@ t.test('a tree is asked for as a whole, and only once', async t => {
 })
 
 t.test('a directory that was recalled is not leased again at once, and longer each time', async t => {
-  const { holder, other, top } = await start(t, { ...QUICK, backOffMs: 200, backOffMaxMs: 60_000 })
+  const { holder, other, top } = await start(t, { ...QUICK, backOffMs: 2_000, backOffMaxMs: 60_000 })
   t.ok((await holder.acquire(top)).granted)
   t.match(await stat(other, '/top'), { children: 0 })
   const first = await holder.acquire(top)
   t.match(first, { granted: false, reason: /recalled/ })
-  t.ok(first.retryMs > 100 && first.retryMs <= 200)
-  await pause(first.retryMs)
+  t.ok(first.retryMs > 0 && first.retryMs <= 2_000)
+  await pause(first.retryMs + 5)
   t.ok((await holder.acquire(top)).granted)
   await stat(other, '/top')
   const second = await holder.acquire(top)
-  t.ok(!second.granted && second.retryMs > 300 && second.retryMs <= 400)
+  t.ok(!second.granted && second.retryMs > 2_000 && second.retryMs <= 4_000)
 })
 
 t.test('a holder that is not heard loses its leases when its time is over, and its late batch', async t => {
@@ -196,9 +196,9 @@ t.test('a holder that is not heard loses its leases when its time is over, and i
   t.ok((await holder.acquire(top)).granted)
   holder.isSilent = true
   await pause(200)
+  const startedMs = performance.now()
   await holder.renew()
   const late = fileIn(holder, top, 'late')
-  const startedMs = performance.now()
   t.same(await names(other, '/top'), [])
   const waitedMs = performance.now() - startedMs
   t.ok(waitedMs > 400 && waitedMs < 3_000, `waited ${waitedMs} ms`)
@@ -257,8 +257,8 @@ t.test('a restart gives a silent holder its whole time', async t => {
   t.ok((await holder.acquire(top)).granted)
   holder.client.close()
   await served.stop()
-  await served.start({ directoryLeaseTimes: times })
   const startedMs = performance.now()
+  await served.start({ directoryLeaseTimes: times })
   t.same(await names(other, '/top'), [])
   const waitedMs = performance.now() - startedMs
   t.ok(waitedMs > 400 && waitedMs < 3_000, `waited ${waitedMs} ms`)

@@ -1,12 +1,12 @@
 /** A group of real namenodes in folders of their own, in this process, and clients of it. Test only. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { listNamenodes } from '@hopbine/common/protocol/members.ts'
 import { groupStatus } from '@hopbine/common/protocol/raft.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import { RpcClient, type RpcClientOptions } from '@hopbine/common/rpc/client.ts'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import type { Member } from '../../cluster/members.ts'
 import { enrol } from '../group/joining.ts'
 import { drawFirstFacts, foundMember } from '../membership.ts'
@@ -149,15 +149,4 @@ export class ServedGroup {
     this.#clients.push(client)
     return client
   }
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports: number[] = []
-  for (const server of servers) {
-    await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
-    ports.push((server.address() as { port: number }).port)
-  }
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))))
-  return ports
 }
