@@ -71,6 +71,17 @@ t.test('a file that a crash left before its schema was whole is made anew', asyn
   db.close()
 })
 
+t.test('an older format gains what it lacks, and a copy of it stays', async t => {
+  const path = join(t.testdir(), 'store.db')
+  openDatabase(path, OPTIONS, FIRST_STATE).exec('DROP TABLE audit; PRAGMA user_version = 1').close()
+  const db = openDatabase(path, OPTIONS, FIRST_STATE)
+  t.equal(db.pragma('user_version', { simple: true }), SCHEMA_VERSION)
+  t.same(db.prepare('SELECT * FROM audit').all(), [])
+  db.prepare('ATTACH ? AS old').run(`${path}.format-1`)
+  t.equal(db.pragma('old.user_version', { simple: true }), 1)
+  db.close()
+})
+
 t.test('a newer format is refused with a sentence', async t => {
   const path = join(t.testdir(), 'store.db')
   const db = openDatabase(path, OPTIONS, FIRST_STATE)
@@ -78,7 +89,7 @@ t.test('a newer format is refused with a sentence', async t => {
   db.close()
   t.throws(() => openDatabase(path, OPTIONS, FIRST_STATE), {
     code: 'UNSUPPORTED',
-    message: /format 2, this program knows up to 1/,
+    message: /format 3, this program knows up to 2/,
   })
 })
 

@@ -64,6 +64,7 @@ export function openDatabase(path: string, options: DatabaseOptions, first: Firs
   }
   if (version < SCHEMA_VERSION) keepCopy(db, `${path}.format-${version}`)
   addWhatCameLater(db)
+  if (version < SCHEMA_VERSION) db.pragma(`user_version = ${SCHEMA_VERSION}`)
   return db
 }
 
@@ -97,7 +98,6 @@ function addWhatCameLater(db: Db): void {
       SELECT ${ORPHAN_INODE}, 0, 0, mtime, 0, ctime, 0, 0, 0, 0, 0, NULL, NULL
       FROM entry WHERE id = ${RECLAIM_INODE};
     ${TENANCY_SCHEMA}
-    PRAGMA user_version = ${SCHEMA_VERSION};
     COMMIT;
   `)
 }
