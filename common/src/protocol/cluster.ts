@@ -1,5 +1,7 @@
 /** The namenode's methods for datanodes and for operators. All need a superuser's connection. */
+
 import { bytes, flag, int, list, nothing, record, text, u16, u32 } from '../wire/codec.ts'
+import { open } from './metadata.ts'
 import { type Method, method } from './method.ts'
 import { locatedBlock } from './types.ts'
 
@@ -222,6 +224,16 @@ export const sparseBlocks = method(
   record({ blockIds: list(int) }),
 )
 
+/** As `open` from `offset` to the end, without inline bytes, for the datanode that rewrites the file. */
+export const locateExtents = method(
+  471,
+  'locateExtents',
+  'read',
+  1,
+  record({ inodeId: int, offset: int }),
+  open.response,
+)
+
 export const CLUSTER_METHODS: readonly Method<unknown, unknown>[] = [
   registerDatanode,
   heartbeat,
@@ -237,4 +249,5 @@ export const CLUSTER_METHODS: readonly Method<unknown, unknown>[] = [
   beginRewrite,
   finishRewrite,
   sparseBlocks,
+  locateExtents,
 ]

@@ -49,6 +49,7 @@ const helloResponse = record({
   index: int,
   /** Absent: the server is alone. */
   group: optional(serverGroup),
+  person: optional(person),
 })
 export type HelloResponse = ValueOf<typeof helloResponse>
 

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { FsError } from '../base/errors.ts'
 import { GROUPS_MAX, IDENTITY_BYTES_MAX } from '../base/limits.ts'
 import { type Person, ping } from '../protocol/session.ts'
@@ -19,6 +20,20 @@ export interface Principal {
 export function principalOfPerson(person: Person): Principal {
   const user = `account-${person.userId}@${person.projectId}`
   return { user, groups: [user], superuser: false, person }
+}
+
+/** The project in use, from the `user` of a person's principal; 0 for anybody else. */
+export function projectOfUser(user: string): number {
+  return Number(/^account-\d+@(\d+)$/.exec(user)?.[1] ?? 0)
+}
+
+/**
+ * A person's sessions lie apart from everybody else's: knowing the id of one does not let them take it over.
+ */
+export function sessionIdOf({ person, user }: Principal, clientId: string): string {
+  return person === undefined
+    ? clientId
+    : hash('sha256', `${user} ${person.managed} ${clientId}`).slice(0, clientId.length)
 }
 
 /** Throws NOT_PERMITTED for a method that the principal may not call. */

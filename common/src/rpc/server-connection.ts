@@ -3,6 +3,7 @@
  * answers to send. A peer that sends garbage gets a named failure and is cut off; one that reads slowly is no
  * longer read from.
  */
+
 import type { Socket } from 'node:net'
 import { assert } from '../base/assert.ts'
 import { ERRORS, FsError, isFsError } from '../base/errors.ts'
@@ -15,7 +16,7 @@ import type { Codec, ValueOf } from '../wire/codec.ts'
 import { FRAME_KIND, FrameCutter, REQUEST_FLAG } from '../wire/frame.ts'
 import type { Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
-import { actAs, type Principal, requireCall } from './principal.ts'
+import { actAs, type Principal, requireCall, sessionIdOf } from './principal.ts'
 import { sendGathered } from './send-gathered.ts'
 import type { AnswerGate, RpcService, Transport } from './server.ts'
 
@@ -302,7 +303,7 @@ export class ServerConnection {
     }
     const own = this.#service.authenticate(request, this.transport, this.peer)
     const principal = request.actAs === undefined ? own : actAs(own, request.actAs)
-    this.clientId = request.clientId
+    this.clientId = sessionIdOf(principal, request.clientId)
     this.#principals[0] = principal
     clearTimeout(this.#helloTimer)
     this.respondAtOnce({ id, method }, hello.response, {
@@ -313,6 +314,7 @@ export class ServerConnection {
       superuser: principal.superuser,
       index: this.#service.index(),
       group: this.#service.ownGroup,
+      person: principal.person,
     })
   }
 

@@ -3,12 +3,12 @@
  * blocks, one behind the other. Each window is committed by itself, and only if it is still what was read; a
  * writer that comes in between wins, and the rest is left to the next time.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
-import { BLOCK_BYTES_MIN, EXTENTS_PER_COMMIT_MAX, FILE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
+import { BLOCK_BYTES_MIN, EXTENTS_PER_COMMIT_MAX } from '@hopbine/common/base/limits.ts'
 import { PACKET_BYTES_MAX } from '@hopbine/common/protocol/block.ts'
-import { beginRewrite, finishRewrite, sparseBlocks } from '@hopbine/common/protocol/cluster.ts'
+import { beginRewrite, finishRewrite, locateExtents, sparseBlocks } from '@hopbine/common/protocol/cluster.ts'
 import { bytesOf, extentDigest } from '@hopbine/common/protocol/extent-window.ts'
-import { open } from '@hopbine/common/protocol/metadata.ts'
 import { type Extent, FLAG, type LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import type { BufferPool } from '@hopbine/common/wire/buffer-pool.ts'
@@ -93,9 +93,12 @@ export class FileRewrite {
 
   async #look(offset: number): Promise<Stretch> {
     const askedMs = performance.now()
-    const path = `/.reserved/.inodes/${this.#inodeId}`
-    const request = { path, offset, length: FILE_BYTES_MAX - offset }
-    const { status, extents, blocks } = await this.#parts.namenode.call(open, request, this.#options())
+    const request = { inodeId: this.#inodeId, offset }
+    const { status, extents, blocks } = await this.#parts.namenode.call(
+      locateExtents,
+      request,
+      this.#options(),
+    )
     if (status.flags & (FLAG.open | FLAG.inline)) {
       throw new FsError('LEASE_CONFLICT', `inode ${this.#inodeId} is being written again`)
     }

@@ -3,6 +3,7 @@
  * While the namenode is away it tries at each beat and lets the blocks be served; when it answers again the
  * node registers anew.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { heartbeat, registerDatanode } from '@hopbine/common/protocol/cluster.ts'
 import { RpcClient } from '@hopbine/common/rpc/client.ts'
@@ -10,6 +11,7 @@ import type { Address } from '@hopbine/common/rpc/connection.ts'
 import type { Seed } from '@hopbine/common/rpc/server-choice.ts'
 import type { Rewriter } from '../rewrite/rewriter.ts'
 import type { FolderStamp } from '../store/folder-stamp.ts'
+import { EpochWatch } from './epoch-watch.ts'
 import type { BlockService } from './service.ts'
 import type { Tombstones } from './tombstones.ts'
 
@@ -42,6 +44,7 @@ const SOON_MS = 50
 
 export class NamenodeLink {
   readonly client: RpcClient
+  readonly #epochs: EpochWatch
   readonly #retryMs: number
   readonly #options: NamenodeLinkOptions
   #address = { host: '', port: 0 }
@@ -65,6 +68,7 @@ export class NamenodeLink {
       ...(token === undefined ? {} : { token }),
       ...(member === undefined ? {} : { member }),
     })
+    this.#epochs = new EpochWatch(this.client, options.service)
   }
 
   /**
@@ -147,6 +151,7 @@ export class NamenodeLink {
     const answer = await this.client.call(heartbeat, beat, this.#callOptions)
     for (const blockId of badBlocks) this.#told.add(blockId)
     service.setEpochMin(answer.capabilityEpoch)
+    this.#epochs.resume()
     tombstones.receive(answer.tombstones)
     rewriter.receive(answer.rewrites)
   }

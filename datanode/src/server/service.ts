@@ -2,12 +2,15 @@
  * What every request of the block port needs: the store, the right to refuse, and a place to report. One per
  * datanode.
  */
+
 import { FsError, fromNodeError, isFsError } from '@hopbine/common/base/errors.ts'
 import {
   CAPABILITY_MODE,
   type CapabilityFields,
   checkCapability,
 } from '@hopbine/common/protocol/capability.ts'
+import type { ValidEpochs } from '@hopbine/common/protocol/revocations.ts'
+import { projectOfUser } from '@hopbine/common/rpc/principal.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { BlockName } from '../store/layout.ts'
 import type { DatanodeCounters } from './metrics.ts'
@@ -43,6 +46,7 @@ export class BlockService {
   readonly claims = new Map<number, BlockClaim>()
   #key: Uint8Array | undefined
   #epochMin = 0
+  #projectEpochsMin = new Map<number, number>()
 
   constructor(options: BlockServiceOptions) {
     this.store = options.store
@@ -57,6 +61,11 @@ export class BlockService {
 
   setEpochMin(epoch: number): void {
     this.#epochMin = epoch
+  }
+
+  setValidEpochs({ epochMin, projects }: ValidEpochs): void {
+    this.#epochMin = epochMin
+    this.#projectEpochsMin = new Map(projects.map(project => [project.projectId, project.epochMin]))
   }
 
   /** Throws BAD_CAPABILITY, or UNAVAILABLE while the namenode has not been met. */
@@ -99,7 +108,12 @@ export class BlockService {
       epochMin: this.#epochMin,
     }
     try {
-      return checkCapability(this.#key, capability, demand)
+      const fields = checkCapability(this.#key, capability, demand)
+      if (fields.epoch >= (this.#projectEpochsMin.get(projectOfUser(fields.principal)) ?? 0)) return fields
+      throw new FsError(
+        'BAD_CAPABILITY',
+        'the block capability is refused: rights in its project have changed',
+      )
     } catch (error) {
       this.counters.refusedCapabilities.inc()
       throw error

@@ -71,14 +71,12 @@ export function requireRoomForBytes(tx: Tx, row: EntryRow, diskBytes: number): v
 }
 
 /**
- * Files without a name are in no directory's totals: together they must fit into what their project has left.
+ * Files without a name are in no directory's totals, but their project's quota counts them.
  */
 function requireRoomInProject(tx: Tx, row: EntryRow, diskBytes: number): void {
   const datasetId = datasetOfInode(tx, row)
   if (datasetId === 0) throw new FsError('STALE', `the dataset of inode ${row.id} was deleted`)
-  const project = projectSlotOf(tx, datasetId)
-  const held = tx.tenancy.orphans.bytesOfProject.get(tx.directories.id[project] as number) ?? 0
-  requireRoom(tx, project, 0, held + diskBytes)
+  requireRoom(tx, projectSlotOf(tx, datasetId), 0, diskBytes)
 }
 
 /** Counts bytes into the totals above every name of the file. */

@@ -2,9 +2,12 @@
  * Quotas: a directory may limit the names below it (itself included) and the bytes with their copies. Checked
  * before a write on every directory above the change, so that none is ever exceeded, not by one.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { ORPHAN_INODE } from '@hopbine/common/base/ids.ts'
 import { NO_QUOTA } from '../store/directory-table.ts'
 import type { Room } from '../store/quota-reserves.ts'
+import { ENTRY_FLAG } from '../store/schema.ts'
 import type { Tx } from '../store/tx.ts'
 import { leasesWithin } from './directory-leases.ts'
 
@@ -52,6 +55,15 @@ export function namesUsed(tx: Tx, slot: number): number {
   return (tx.directories.files[slot] as number) + (tx.directories.directories[slot] as number) + 1
 }
 
+/** Bytes that count against a directory's quota: for a project also its open files without a name. */
+export function bytesUsed(tx: Tx, slot: number): number {
+  const { id, flags, diskBytes, children } = tx.directories
+  const mayHaveOrphans =
+    (flags[slot] as number) & ENTRY_FLAG.project && children[tx.directories.slotOf(ORPHAN_INODE)] !== 0
+  const unnamed = mayHaveOrphans ? tx.tenancy.orphans.bytesOfProject.get(id[slot] as number) : 0
+  return (diskBytes[slot] as number) + (unnamed ?? 0)
+}
+
 function requireNames(tx: Tx, slot: number, names: number): void {
   const quota = tx.directories.nameQuota[slot] as number
   const used = namesUsed(tx, slot)
@@ -64,7 +76,7 @@ function requireNames(tx: Tx, slot: number, names: number): void {
 
 function requireSpace(tx: Tx, slot: number, diskBytes: number): void {
   const quota = tx.directories.spaceQuota[slot] as number
-  const used = tx.directories.diskBytes[slot] as number
+  const used = bytesUsed(tx, slot)
   if (used + tx.leases.reserves.within(slot).diskBytes + diskBytes <= quota) return
   const where = tx.directories.pathOf(slot)
   const message =

@@ -152,7 +152,13 @@ function walkPastOther(tx: Tx, caller: Caller, slot: number, path: string, start
 
 function follow(tx: Tx, caller: Caller, slot: number, target: string): Place {
   const from = target.startsWith('/') ? tx.directories.slotOf(ROOT_INODE) : slot
-  return walkComponents(tx, caller, from, splitTarget(target))
+  return confined(caller, slot, walkComponents(tx, caller, from, splitTarget(target)))
+}
+
+/** The place that a link in the directory `linkedFrom` led to; -1: there was none on the way. */
+function confined({ tenant }: Caller, linkedFrom: number, place: Place): Place {
+  if (linkedFrom >= 0) tenant?.requireLinkStays(linkedFrom, place.parent, place.name)
+  return place
 }
 
 /** The slow walk, for paths with symbolic links: knows `.` and `..`, and counts the links. */
@@ -160,6 +166,7 @@ function walkComponents(tx: Tx, caller: Caller, from: number, components: string
   const todo = components.reverse()
   let slot = from
   let hops = 0
+  let linkedFrom = -1
   for (let name = todo.pop(); name !== undefined; name = todo.pop()) {
     // `.` and `..` are names in the directory too.
     requireDirectoryAccess(tx, caller, slot, EXECUTE)
@@ -175,7 +182,7 @@ function walkComponents(tx: Tx, caller: Caller, from: number, components: string
       slot = alias
       continue
     }
-    if (todo.length === 0) return { parent: slot, name }
+    if (todo.length === 0) return confined(caller, linkedFrom, { parent: slot, name })
     const next = tx.directories.find(slot, name)
     if (next >= 0) {
       slot = next
@@ -185,11 +192,12 @@ function walkComponents(tx: Tx, caller: Caller, from: number, components: string
     if (row === undefined) throw notFound(name)
     if (row.kind !== KIND.symlink) throw new FsError('NOT_A_DIRECTORY', `${name} is not a directory`)
     if (++hops > SYMLINK_HOPS_MAX) throw new FsError('SYMLINK_LOOP')
+    if (linkedFrom < 0) linkedFrom = slot
     const target = row.target as string
     if (target.startsWith('/')) slot = tx.directories.slotOf(ROOT_INODE)
     todo.push(...splitTarget(target).reverse())
   }
-  return { parent: slot, name: '' }
+  return confined(caller, linkedFrom, { parent: slot, name: '' })
 }
 
 function splitTarget(target: string): string[] {

@@ -56,6 +56,18 @@ export class Tenant {
     throw slot < 0 ? told : this.#hidden(slot, told)
   }
 
+  /**
+   * Else a link that a Data Scientist planted would turn a Data Owner's copy or upload to another dataset.
+   */
+  requireLinkStays(from: number, parent: number, name: string): void {
+    const { directories } = this.#tx
+    const datasetId = datasetAbove(this.#tx, from)
+    const directory = name === '' ? -1 : directories.find(parent, name)
+    if (datasetAbove(this.#tx, directory < 0 ? parent : directory) === datasetId) return
+    const reason = 'a symbolic link in it leads out of its dataset'
+    throw new Refusal({ projectId: this.#auditedIn(datasetId), object: directories.pathOf(from), reason })
+  }
+
   /** For calls that name an inode by its id. Throws STALE. */
   requireSeen(inodeId: number): void {
     if (this.sees(inodeId)) return

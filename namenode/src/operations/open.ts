@@ -1,4 +1,5 @@
 /** open: attributes and where the bytes of a range are. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { EXTENTS_PER_COMMIT_MAX } from '@hopbine/common/base/limits.ts'
 import { open as method } from '@hopbine/common/protocol/metadata.ts'
@@ -8,7 +9,9 @@ import { callerOf, requireAccess } from '../namespace/permission.ts'
 import { resolveTarget } from '../namespace/resolve.ts'
 import { statusOfRow } from '../namespace/status.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
-import { read } from './operation.ts'
+import type { EntryRow } from '../store/tables/entry-table.ts'
+import type { Tx } from '../store/tx.ts'
+import { type QueryContext, read } from './operation.ts'
 
 export const open = read({
   method,
@@ -25,13 +28,17 @@ export const open = read({
     if (row.flags & ENTRY_FLAG.inline) {
       return { status, inline: tx.inline.get(row.id), extents: [], blocks: [] }
     }
-    if (row.size === 0 || offset >= row.size) return { status, extents: [], blocks: [] }
-    const end = Math.min(offset + length, row.size)
-    const extents = tx.extents.overlapping(row.id, offset, end, EXTENTS_PER_COMMIT_MAX)
-    const blocks = new Map<number, LocatedBlock>()
-    for (const { blockId } of extents) {
-      if (!blocks.has(blockId)) blocks.set(blockId, context.locate(blockId, row.replication))
-    }
-    return { status, extents, blocks: [...blocks.values()] }
+    return { status, ...locatedRange(tx, row, offset, Math.min(offset + length, row.size), context) }
   },
 })
+
+/** Extents from `offset` up to `end`, and each block that they name. */
+export function locatedRange(tx: Tx, row: EntryRow, offset: number, end: number, context: QueryContext) {
+  if (row.size === 0 || offset >= row.size) return { extents: [], blocks: [] }
+  const extents = tx.extents.overlapping(row.id, offset, end, EXTENTS_PER_COMMIT_MAX)
+  const blocks = new Map<number, LocatedBlock>()
+  for (const { blockId } of extents) {
+    if (!blocks.has(blockId)) blocks.set(blockId, context.locate(blockId, row.replication))
+  }
+  return { extents, blocks: [...blocks.values()] }
+}

@@ -28,6 +28,7 @@ import { list } from './list.ts'
 import { listBlocks } from './list-blocks.ts'
 import { listXattrs } from './list-xattrs.ts'
 import { liveBlocks } from './live-blocks.ts'
+import { locateExtents } from './locate-extents.ts'
 import { mkdir } from './mkdir.ts'
 import { mkdirs } from './mkdirs.ts'
 import { mknod } from './mknod.ts'
@@ -153,6 +154,7 @@ const READS: readonly ReadOperation[] = [
   liveBlocks,
   listBlocks,
   sparseBlocks,
+  locateExtents,
   readSmallFiles,
   ...TENANCY.filter(operation => 'query' in operation),
 ]

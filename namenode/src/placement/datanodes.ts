@@ -3,11 +3,14 @@
  * bad. Soft state, rebuilt from heartbeats within seconds; the registered nodes themselves are rows of the
  * store.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Clock } from '@hopbine/common/base/host.ts'
 import { CAPABILITY_MS } from '@hopbine/common/base/limits.ts'
 import { CAPABILITY_MODE, mintCapability } from '@hopbine/common/protocol/capability.ts'
+import { LASTING_EPOCH } from '@hopbine/common/protocol/revocations.ts'
 import type { LocatedBlock } from '@hopbine/common/protocol/types.ts'
+import { projectOfUser } from '@hopbine/common/rpc/principal.ts'
 import { groupOf, orderOf } from '../namespace/placement.ts'
 import type { DatanodeRow } from '../store/tables/datanode-table.ts'
 
@@ -137,7 +140,7 @@ export class Datanodes {
       mode,
       principal,
       expirySeconds: this.#clock.wall().seconds + Math.floor(CAPABILITY_MS / 1000),
-      epoch: this.#epoch(),
+      epoch: mode === CAPABILITY_MODE.read && projectOfUser(principal) !== 0 ? this.#epoch() : LASTING_EPOCH,
     })
   }
 }

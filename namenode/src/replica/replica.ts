@@ -7,6 +7,7 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { decodeFailure } from '@hopbine/common/rpc/connection.ts'
+import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import { Reader } from '@hopbine/common/wire/reader.ts'
 import type { LogEntry } from '../log/segment.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
@@ -174,9 +175,9 @@ export class Replica {
   }
 
   /** Proposes a command of the leader's own and waits for its answer. */
-  proposeOwn<Res>(operation: WriteOperation, body: unknown): Promise<Res> {
+  proposeOwn<Res>(operation: WriteOperation, body: unknown, onBehalfOf?: Principal): Promise<Res> {
     const { seconds, nanos } = this.#options.host.clock.wall()
-    const envelope: Envelope = { ...OWN, seconds, nanos }
+    const envelope: Envelope = { ...OWN, ...onBehalfOf, seconds, nanos }
     return new Promise((resolve, reject) => {
       const done = ({ failed, payload }: Reply): void => {
         const reader = new Reader(Buffer.from(payload))

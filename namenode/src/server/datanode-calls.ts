@@ -1,4 +1,5 @@
 /** What a datanode with a certificate may call; see datanode/server and datanode/rewrite. */
+
 import { renewCertificate } from '@hopbine/common/protocol/certificates.ts'
 import {
   beginRewrite,
@@ -6,20 +7,22 @@ import {
   finishRewrite,
   heartbeat,
   liveBlocks,
+  locateExtents,
   registerDatanode,
   sparseBlocks,
 } from '@hopbine/common/protocol/cluster.ts'
-import { open } from '@hopbine/common/protocol/metadata.ts'
+import { watchEpochs } from '@hopbine/common/protocol/revocations.ts'
 
 export const DATANODE_CALLS: ReadonlySet<number> = new Set(
   [
     registerDatanode,
     heartbeat,
+    watchEpochs,
     confirmTombstones,
     liveBlocks,
     sparseBlocks,
     // Of the files that it rewrites: their extents, and the right to read their blocks.
-    open,
+    locateExtents,
     beginRewrite,
     finishRewrite,
     renewCertificate,

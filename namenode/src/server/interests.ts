@@ -4,6 +4,7 @@
  * when its time is over (CACHE_MS after its last answer, and the drift). Nobody else waits, reads never do.
  * Whatever is unknown counts as cached. While no session caches, all of this costs one comparison a request.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import {
@@ -15,7 +16,7 @@ import {
 import { applyQueue } from '@hopbine/common/protocol/directory-leases.ts'
 import { list_ } from '@hopbine/common/protocol/metadata.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
-import { PUSH } from '@hopbine/common/protocol/session.ts'
+import { type Person, PUSH } from '@hopbine/common/protocol/session.ts'
 import type { FileStatus } from '@hopbine/common/protocol/types.ts'
 import type { ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import type { ChangeWatcher, CommandContext, Tx } from '../store/tx.ts'
@@ -31,6 +32,7 @@ import {
   noteOwn,
   noteStatus,
 } from './interest-rules.ts'
+import { visibleItems } from './tenant-sessions.ts'
 
 /** How long after its last answer a session may still use what it was told, in milliseconds. */
 export const INTEREST_MS = CACHE_MS + CACHE_DRIFT_MS
@@ -39,6 +41,7 @@ const SESSIONS_MAX = 1024
 
 export interface CachingSession {
   readonly clientId: string
+  readonly person: Person | undefined
   readonly notes: InterestNotes
   /** Undefined while it is not connected. */
   connection: ServerConnection | undefined
@@ -107,6 +110,17 @@ export class Interests {
     return this.#sessions.size
   }
 
+  /**
+   * How long people with one of these projects in use may still go by what they were told, in milliseconds.
+   */
+  cachedMsOf(projectIds: readonly number[]): number {
+    const concerned = this.#sessions
+      .values()
+      .filter(({ person }) => projectIds.includes(person?.projectId ?? 0))
+    const nowMs = this.#host.clock.monotonicMs()
+    return Math.max(0, ...concerned.map(({ notedMs }) => notedMs + INTEREST_MS - nowMs))
+  }
+
   /** The session of a connection that said it caches. */
   sessionOf(connection: ServerConnection): CachingSession | undefined {
     return this.#sessions.size === 0 ? undefined : this.#byConnection.get(connection)
@@ -116,7 +130,7 @@ export class Interests {
    * Pushes that it did not acknowledge on an earlier connection are sent again. It may cache when what this
    * returns resolves; undefined: now.
    */
-  declare(connection: ServerConnection, caching: boolean): Promise<void> | undefined {
+  declare(connection: ServerConnection, caching: boolean, person?: Person): Promise<void> | undefined {
     const { clientId } = connection
     const known = this.#sessions.get(clientId)
     if (!caching) {
@@ -130,6 +144,7 @@ export class Interests {
     const nowMs = this.#host.clock.monotonicMs()
     const session: CachingSession = known ?? {
       clientId,
+      person,
       notes: new InterestNotes(INTEREST_MS, nowMs),
       connection,
       notedMs: nowMs,
@@ -253,7 +268,9 @@ export class Interests {
         if (clientId === session.clientId) continue
         if (isConcerned(session.notes, this.#state, concern, nowMs)) items.push(...concern.items)
       }
-      if (items.length > 0) pushes.push(this.#push(session, items, nowMs))
+      if (items.length === 0) continue
+      const told = session.person === undefined ? items : visibleItems(this.#state, session.person, items)
+      if (told.length > 0) pushes.push(this.#push(session, told, nowMs))
     }
     return pushes
   }

@@ -3,6 +3,7 @@
  * leadership, since nobody knows what an earlier leader told or granted besides what stands in the log, and
  * ends with it.
  */
+
 import { Datanodes } from '../placement/datanodes.ts'
 import { CACHES_MARK, CachingMark, OPENS_MARK } from './caching-mark.ts'
 import { ChangeWaiters } from './change-waiters.ts'
@@ -16,6 +17,7 @@ import { Locks } from './locks/locks.ts'
 import { RememberedSessions } from './locks/remembered-sessions.ts'
 import { OpenFiles } from './open-files.ts'
 import type { Foundation, Parts } from './parts.ts'
+import { Revocations } from './revocations.ts'
 import { Rewrites } from './rewrites.ts'
 import { ALWAYS, SuccessorNotes } from './successor-notes.ts'
 import { LEASE_TIMES, type LeaseTimes, Writers } from './writers.ts'
@@ -68,6 +70,7 @@ export function beginLeadership(config: LeadershipConfig, foundation: Foundation
     leases: new LeaseGate({ host, logger, replica, housekeeping, interests, times }),
     waiters: new ChangeWaiters(host.timers),
     interests,
+    revocations: new Revocations(host, state, interests),
     openFiles: openFilesOf(config, foundation, writers),
     locks: new Locks(host, notes?.lockSessions ?? remembered(), replica.term),
   }
@@ -89,6 +92,7 @@ export function endLeadership(parts: Parts): void {
   parts.snapshotSource.stop()
   parts.rewrites.stop()
   parts.interests.stop()
+  parts.revocations.stop()
   parts.openFiles.stop()
   parts.locks.stop()
   parts.leases.stop()

@@ -2,6 +2,7 @@
  * What a namenode is put together from, as its doors and duties see it: what it always has, and what it has
  * while it leads. Composition is namenode.ts's and leadership.ts's.
  */
+
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import type { NodeCredentials } from '@hopbine/common/pki/credentials.ts'
@@ -19,6 +20,7 @@ import type { LeaseGate } from './leases/lease-gate.ts'
 import type { Locks } from './locks/locks.ts'
 import type { Metrics } from './metrics.ts'
 import type { OpenFiles } from './open-files.ts'
+import type { Revocations } from './revocations.ts'
 import type { Rewrites } from './rewrites.ts'
 import type { Writers } from './writers.ts'
 
@@ -55,6 +57,7 @@ export interface Parts extends Foundation {
   readonly rewrites: Rewrites
   readonly waiters: ChangeWaiters
   readonly interests: Interests
+  readonly revocations: Revocations
   readonly openFiles: OpenFiles
   readonly locks: Locks
 }

@@ -3,16 +3,20 @@
  * committed state, writes are prepared, logged, and answered when they are applied. It holds no rules of its
  * own.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
 import type { RequestHeader, ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import { Reader } from '@hopbine/common/wire/reader.ts'
 import { Writer } from '@hopbine/common/wire/writer.ts'
+import { Refusal } from '../namespace/refusal.ts'
 import type { ReadOperation, WriteOperation } from '../operations/operation.ts'
 import { READ_OPERATIONS, WRITE_OPERATIONS } from '../operations/registry.ts'
 import { LeaderPrepareContext, LeaderQueryContext } from './contexts.ts'
 import type { Parts } from './parts.ts'
+import { ReadRefusals } from './read-refusals.ts'
 import { type SessionMethod, sessionMethods } from './session-methods.ts'
+import { narrowRequest } from './tenant-sessions.ts'
 
 export class Service {
   readonly #parts: Parts
@@ -21,10 +25,12 @@ export class Service {
   readonly #toFlush = new Set<ServerConnection>()
   readonly #queryContext: LeaderQueryContext
   readonly #prepareContext: LeaderPrepareContext
+  readonly #refusals: ReadRefusals
   #hasEnded = false
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#refusals = new ReadRefusals(parts)
     this.#sessionMethods = sessionMethods(parts)
     this.#queryContext = new LeaderQueryContext(parts)
     this.#prepareContext = new LeaderPrepareContext(parts)
@@ -38,7 +44,7 @@ export class Service {
   dispatch(connection: ServerConnection, header: RequestHeader, payload: Reader): void {
     if (this.#hasEnded) return
     const read = READ_OPERATIONS.get(header.method)
-    if (read !== undefined) return this.#read(read, connection, header, payload)
+    if (read !== undefined) return this.#auditedRead(read, connection, header, payload)
     const write = WRITE_OPERATIONS.get(header.method)
     if (write !== undefined) return this.#write(write, connection, header, payload)
     const session = this.#sessionMethods.get(header.method)
@@ -49,6 +55,7 @@ export class Service {
   closed(connection: ServerConnection): void {
     this.#toFlush.delete(connection)
     this.#parts.interests.closed(connection)
+    this.#parts.revocations.closed(connection)
     this.#parts.leases.closed(connection)
   }
 
@@ -70,6 +77,26 @@ export class Service {
       connection.fail(header, error)
     }
     this.#toFlush.add(connection)
+  }
+
+  #auditedRead(
+    operation: ReadOperation,
+    connection: ServerConnection,
+    header: RequestHeader,
+    payload: Reader,
+  ): void {
+    try {
+      this.#read(operation, connection, header, payload)
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      const noted = this.#refusals.note(header.principal, operation.method.name, error)
+      // What is hidden must not take longer than what is not there.
+      if (error.code !== 'ACCESS_DENIED') throw error
+      void noted.then(() => {
+        connection.fail(header, error)
+        connection.flush()
+      })
+    }
   }
 
   #read(
@@ -149,11 +176,7 @@ export class Service {
           openFiles.applied(operation.method, request)
         }
         taken?.()
-        interests.settle(clientId, method, isLate => {
-          connection.respondEncoded(reference, answer, failed)
-          if (isLate) connection.flush()
-          else this.#toFlush.add(connection)
-        })
+        this.#whenSettled(connection, method, () => connection.respondEncoded(reference, answer, failed))
         leases.settled(method, request)
         metrics.count(method.name)
       },
@@ -166,6 +189,22 @@ export class Service {
     )
     const taken = openFiles.begin(clientId)
     leases.proposed(method, request)
+  }
+
+  /** Responds to the write that was just applied, once no cache and no capability says otherwise. */
+  #whenSettled(connection: ServerConnection, method: Method<unknown, unknown>, respond: () => void): void {
+    const { interests, revocations, replica } = this.#parts
+    const send = (isLate: boolean): void => {
+      respond()
+      if (isLate) connection.flush()
+      else this.#toFlush.add(connection)
+    }
+    const inForce = revocations.inForce(replica.machine.appliedIndex)
+    interests.settle(
+      connection.clientId,
+      method,
+      inForce === undefined ? send : () => void inForce.then(() => send(true)),
+    )
   }
 
   /** The write changed nothing, and is tried again when nobody holds directories below that inode. */
@@ -189,7 +228,11 @@ export class Service {
     if (privileged && !header.principal.superuser) {
       throw new FsError('NOT_PERMITTED', `${method.name} is for superusers`)
     }
-    const answer = entry.answer(method.request.decode(payload), connection, header)
+    const { person } = header.principal
+    const asked = method.request.decode(payload)
+    const request =
+      person === undefined ? asked : narrowRequest(this.#parts.replica.state, person, method.id, asked)
+    const answer = entry.answer(request, connection, header)
     if (!(answer instanceof Promise)) return connection.respond(header, method.response, answer)
     const reference = { id: header.id, method: header.method }
     answer

@@ -1,4 +1,5 @@
 /** Methods that touch only soft state: waiting for changes, heartbeats, leases' liveness, status, backups. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { CHANGES_PAGE_MAX } from '@hopbine/common/base/limits.ts'
 import {
@@ -20,6 +21,7 @@ import { changes, renewLease } from '@hopbine/common/protocol/metadata.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
 import { declareOpenInodes } from '@hopbine/common/protocol/open-inodes.ts'
 import { transferLeadership } from '@hopbine/common/protocol/raft.ts'
+import { watchEpochs } from '@hopbine/common/protocol/revocations.ts'
 import type { RequestHeader, ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import { groupOf } from '../namespace/placement.ts'
 import { WAIT_MS_MAX } from './change-waiters.ts'
@@ -54,9 +56,9 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
       applied: parts.leases.attach(queueId, connection),
     })),
     row(changes, true, request => readChanges(parts, request)),
-    row(declareCaching, false, ({ caching }, connection) => {
+    row(declareCaching, false, ({ caching }, connection, { principal }) => {
       const answer = { cacheMs: CACHE_MS }
-      return parts.interests.declare(connection, caching)?.then(() => answer) ?? answer
+      return parts.interests.declare(connection, caching, principal.person)?.then(() => answer) ?? answer
     }),
     row(acknowledgeInvalidations, false, ({ numbers }, connection) => {
       parts.interests.acknowledge(connection, numbers)
@@ -71,10 +73,11 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
       parts.datanodes.heard(nodeId, seen, badBlocks)
       return {
         tombstones: tombstonesFor(parts, nodeId),
-        capabilityEpoch: parts.replica.state.meta.capabilityEpoch,
+        capabilityEpoch: parts.revocations.epochMin,
         rewrites: parts.rewrites.heard(nodeId, rewriting),
       }
     }),
+    row(watchEpochs, true, ({ epoch }, connection) => parts.revocations.watch(connection, epoch)),
     row(status, true, () => statusReport(parts)),
     row(transferLeadership, true, async ({ to }) => {
       // Whoever lost its connection to the leader of before asks this one again.

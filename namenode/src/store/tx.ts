@@ -41,7 +41,9 @@ export interface CommandContext {
 
 /** Soft state that follows what commands do. */
 export interface ChangeWatcher {
-  changed(change: Change, context: CommandContext): void
+  changed?(change: Change, context: CommandContext): void
+  /** What people may do with one of these projects in use has changed. */
+  rightsChanged?(projectIds: readonly number[], context: CommandContext): void
   /** Attributes of an inode changed that no change names. */
   touched?(inodeId: number, parentId: number, context: CommandContext): void
 }
@@ -104,16 +106,17 @@ export class Tx {
     return this.#tenancy
   }
 
-  /** What somebody may read or write has changed: block capabilities that were given out are void. */
-  rightsChanged(): void {
+  /** What people may do with one of these projects in use has changed: their block capabilities are void. */
+  rightsChanged(context: CommandContext, projectIds: readonly number[]): void {
     this.meta.raiseCapabilityEpoch()
+    for (const watcher of this.watchers) watcher.rightsChanged?.(projectIds, context)
   }
 
   /** Tells the change feed what the current command did. */
   changed(context: CommandContext, change: Change): void {
     this.feed.add(context.index, context.seconds, context.nanos, context.user, change)
-    for (const watcher of this.watchers) watcher.changed(change, context)
-    this.auditor?.changed(change, context)
+    for (const watcher of this.watchers) watcher.changed?.(change, context)
+    this.auditor?.changed?.(change, context)
   }
 
   /**

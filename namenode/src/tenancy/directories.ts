@@ -73,7 +73,6 @@ export function dropDirectory(tx: Tx, context: CommandContext, inodeId: number):
   const target = targetOf(tx, inodeId)
   tx.changed(context, { what: 'remove', inodeId, parentId: target.parentId, name: target.name, kind })
   dropEntry(tx, context, target)
-  tx.rightsChanged()
 }
 
 function targetOf({ directories }: Tx, id: number) {

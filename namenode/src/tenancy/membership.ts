@@ -12,7 +12,7 @@ export function beginMembership(
   tx.tenancy.members.insert.run(projectId, userId, role, context.seconds)
 }
 
-export function endMembership(tx: Tx, _context: CommandContext, projectId: number, userId: number): void {
+export function endMembership(tx: Tx, context: CommandContext, projectId: number, userId: number): void {
   tx.tenancy.members.delete.run(projectId, userId)
-  tx.rightsChanged()
+  tx.rightsChanged(context, [projectId])
 }

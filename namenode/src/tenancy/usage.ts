@@ -1,7 +1,8 @@
 /** What a project may use and does use, from its directory and its ledger. */
+
 import { present } from '@hopbine/common/base/assert.ts'
 import type { ProjectQuota } from '@hopbine/common/protocol/ledger.ts'
-import { namesUsed } from '../namespace/quota.ts'
+import { bytesUsed, namesUsed } from '../namespace/quota.ts'
 import type { Tx } from '../store/tx.ts'
 
 export function quotaOf(tx: Tx, projectId: number): ProjectQuota {
@@ -14,7 +15,7 @@ export function quotaOf(tx: Tx, projectId: number): ProjectQuota {
       ...present(tenancy.ledger.limits.get(projectId), 'a ledger'),
     },
     used: {
-      bytes: directories.diskBytes[slot] as number,
+      bytes: bytesUsed(tx, slot),
       names: namesUsed(tx, slot),
       ...present(tenancy.ledger.used.get(projectId), 'a ledger'),
     },

@@ -67,13 +67,14 @@ const updateDataset = plainWrite(
       if (old.holdsCode) throw new FsError('NOT_PERMITTED', `${old.name} holds code and keeps its name`)
       requireFreeName(tx, projectId, row.name)
     }
-    if (row.isPublic || shares.targets.get(row.id) !== undefined) requireShareable(tx, row)
+    const targets = shares.targets.all(row.id)
+    if (row.isPublic || targets.length > 0) requireShareable(tx, row)
     auditDataset(tx, context, old, { action: 'updateDataset', reason: settingsText(settings) })
     datasets.update.run(row)
     renameDirectory(tx, context, row.id, row.name)
     const hasEndedImports = !row.isPublic && shares.deleteImports.run(row.id).changes > 0
     if (hasEndedImports || row.permission !== old.permission || row.isSandboxed !== old.isSandboxed)
-      tx.rightsChanged()
+      tx.rightsChanged(context, [projectId, ...targets])
     return datasetView(tx, row, projectId)
   },
   { frees: true },
@@ -86,6 +87,7 @@ const deleteDataset = plainWrite(
     if (row.holdsCode)
       throw new FsError('NOT_PERMITTED', `every project has ${row.name}: remove the files in it instead`)
     auditDataset(tx, context, row, { action: 'deleteDataset' })
+    tx.rightsChanged(context, [row.projectId, ...tx.tenancy.shares.targets.all(row.id)])
     tx.tenancy.datasets.delete.run(row.id)
     dropDirectory(tx, context, row.id)
     return {}

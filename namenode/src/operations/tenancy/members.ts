@@ -35,7 +35,7 @@ const setMemberRole = plainWrite(
       reason: settingsText({ role }),
     })
     tx.tenancy.members.setRole.run(role, projectId, member.userId)
-    tx.rightsChanged()
+    tx.rightsChanged(context, [projectId])
     return { ...member, role }
   },
   { frees: true },

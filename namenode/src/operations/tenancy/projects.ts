@@ -105,6 +105,7 @@ const deleteProject = plainWrite(
     audit(tx, context, { projectId, action: 'deleteProject', object: name })
     for (const { userId } of tx.tenancy.members.all.all(projectId))
       endMembership(tx, context, projectId, userId)
+    tx.rightsChanged(context, tx.tenancy.shares.targetsOfProject.all(projectId))
     tx.tenancy.projects.delete.run(projectId)
     dropDirectory(tx, context, projectId)
     return {}
@@ -149,7 +150,6 @@ export const PROJECT_OPERATIONS = [
 
 export function shutOperatorsOut(tx: Tx, context: CommandContext, project: ProjectRow): void {
   tx.tenancy.projects.update.run({ ...project, openUntil: 0 })
-  tx.rightsChanged()
   audit(tx, context, { projectId: project.id, action: 'endBreakGlass', object: project.name })
 }
 

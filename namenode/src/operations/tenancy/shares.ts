@@ -29,7 +29,7 @@ const shareDataset = plainWrite(rpc.shareDataset, (tx, context, request) => {
   // anew.
   const opensWayOut = request.permission === 'EDITABLE' && old?.permission !== 'EDITABLE'
   const isAccepted = opensWayOut ? 0 : (old?.isAccepted ?? 0)
-  if (old?.isAccepted && !isAccepted) tx.rightsChanged()
+  if (old?.isAccepted && !isAccepted) tx.rightsChanged(context, [target.id])
   return putShare(tx, context, row, { projectId: target.id, permission: request.permission, isAccepted })
 })
 
@@ -62,7 +62,7 @@ const acceptShare = plainWrite(rpc.acceptShare, (tx, context, named) => {
       seconds: context.seconds,
     })
   }
-  tx.rightsChanged()
+  tx.rightsChanged(context, [projectId])
   const view = datasetView(tx, row, projectId)
   auditDataset(tx, context, row, {
     action: 'acceptShare',
@@ -102,7 +102,7 @@ export function putShare(
     sharedBy: requireAccount(tx, context).id,
     seconds: context.seconds,
   })
-  if (terms.isAccepted) tx.rightsChanged()
+  if (terms.isAccepted) tx.rightsChanged(context, [terms.projectId])
   const share = present(shares.find.get(row.id, terms.projectId), 'the new share')
   auditDataset(tx, context, row, {
     action: 'shareDataset',
@@ -116,6 +116,6 @@ function endShare(tx: Tx, context: CommandContext, row: DatasetRow, targetId: nu
   const share = tx.tenancy.shares.find.get(row.id, targetId)
   if (share === undefined) throw missing('share', `${row.name} is not shared with that project`)
   tx.tenancy.shares.delete.run(row.id, targetId)
-  if (share.isAccepted) tx.rightsChanged()
+  if (share.isAccepted) tx.rightsChanged(context, [targetId])
   auditDataset(tx, context, row, { action, reason: `with ${share.project}`, targetId })
 }

@@ -106,6 +106,13 @@ export function shareTable(db: Db) {
     targets: db
       .prepare<[number], number>('SELECT project_id FROM share WHERE dataset_id = ? ORDER BY project_id')
       .pluck(),
+    targetsOfProject: db
+      .prepare<
+        [number],
+        number
+      >(`SELECT DISTINCT s.project_id FROM share s JOIN dataset d ON d.id = dataset_id
+         WHERE d.project_id = ?`)
+      .pluck(),
     /** Projects of which a project has accepted something, and those datasets of one of them. */
     owners: db.prepare<[target: number], number>(`SELECT DISTINCT d.project_id ${ACCEPTED}`).pluck(),
     acceptedOf: db
