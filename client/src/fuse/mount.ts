@@ -27,6 +27,7 @@ import { MountLocks } from './filesystem/mount-locks.ts'
 import { MountService } from './filesystem/mount-service.ts'
 import { NodeTable } from './filesystem/node-table.ts'
 import { OpenInodes } from './filesystem/open-inodes.ts'
+import { ProjectView, SoleOwner } from './filesystem/project-view.ts'
 import { watchDeath } from './session/death-watch.ts'
 import { Device, type ReaderKind } from './session/device.ts'
 import { hasEventLoopReader } from './session/event-loop-reader.ts'
@@ -42,6 +43,8 @@ export interface MountOptions {
   readonly readOnly: boolean
   /** Everyone on this machine may enter, each with the own rights; otherwise only who mounted. */
   readonly allowOther: boolean
+  /** With a person's certificate: the user of this machine as whose everything shows. Default root. */
+  readonly ownerUid?: number
   readonly suid: boolean
   readonly devices: boolean
   /** How long a call waits for a namenode that is away before it fails with EIO, in milliseconds. */
@@ -215,7 +218,8 @@ async function connectContext(options: MountOptions): Promise<MountContext> {
     const openInodes = new OpenInodes(rpc)
     const nodes = new NodeTable(status.id, openInodes)
     const leases = who.superuser && !options.readOnly ? await openLeases(options, rpc, nodes) : undefined
-    const client = leases ?? rpc
+    const client =
+      leases ?? (who.person === undefined ? rpc : await ProjectView.open(rpc, who.person.projectId))
     await openInodes.start()
     return new MountContext({
       session: { rpc: client, blocks: new BlockPool(), leases: new LeaseRenewer(rpc), home: '/', umask: 0 },
@@ -226,7 +230,7 @@ async function connectContext(options: MountOptions): Promise<MountContext> {
       openInodes,
       locks: new MountLocks({ rpc, nodes, logger }),
       handles: new HandleTable(),
-      identity: new Identity(),
+      identity: who.person === undefined ? new Identity() : new SoleOwner(options.ownerUid ?? 0),
       cache: new KernelCache(Math.min(options.cacheMs, CACHE_MS)),
       accessTimes: new AccessTimes(client, options.readOnly || !options.accessTimes),
       rootInode: status.id,
