@@ -15,6 +15,7 @@ import type { Method } from './method.ts'
 import { OPEN_INODE_METHODS } from './open-inodes.ts'
 import { PROJECT_METHODS } from './projects.ts'
 import { RAFT_METHODS } from './raft.ts'
+import { REVOCATION_METHODS } from './revocations.ts'
 import { addPrincipal, hello, PUSH, ping } from './session.ts'
 import { failure } from './types.ts'
 import { PROTOCOL_VERSION } from './version.ts'
@@ -29,6 +30,7 @@ const METHODS: readonly Method<unknown, unknown>[] = [
   ...DATASET_METHODS,
   ...LEDGER_METHODS,
   ...AUDIT_METHODS,
+  ...REVOCATION_METHODS,
   ...CLUSTER_METHODS,
   ...DIRECTORY_LEASE_METHODS,
   ...CACHE_INTEREST_METHODS,
@@ -41,7 +43,7 @@ const METHODS: readonly Method<unknown, unknown>[] = [
 
 /** Every message that this version writes; see the sentence below before you change a line. */
 const KNOWN: Record<string, string> = {
-  hello: 'd4d59e9ee2c7',
+  hello: '99a13a87f6e8',
   addPrincipal: 'fc78b5f3e64a',
   ping: '174b55b0dcf8',
   mkdir: 'ef7ce8502150',
@@ -125,6 +127,8 @@ const KNOWN: Record<string, string> = {
   recordAudit: '73b9bcdda05a',
   auditHead: '6aa504f3375f',
   splice: '748ed5e7f21e',
+  watchEpochs: '2c3ec5b5d9e6',
+  locateExtents: 'ad349fdb9abc',
   registerDatanode: 'abf6c82d9406',
   heartbeat: 'b6745c3326a2',
   confirmTombstones: 'a9fefd9784ba',

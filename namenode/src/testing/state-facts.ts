@@ -61,5 +61,7 @@ export function leaseFacts(tx: Tx): string[] {
 
 /** Rows that this connection inserted, changed or deleted so far. */
 export function rowsWritten(tx: Tx): number {
+  // The search index keeps rows back until the next savepoint, which might be another command's.
+  tx.db.exec('SAVEPOINT counted; RELEASE counted')
   return tx.db.prepare<[], number>('SELECT total_changes()').pluck().get() ?? 0
 }

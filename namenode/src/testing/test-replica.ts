@@ -52,14 +52,14 @@ export class TestReplica {
     )
   }
 
-  /** Applies the next entry; a refusal that wrote or changed anything fails the test. */
+  /** Applies the next entry; a refusal that changed anything but the audit fails the test. */
   apply(command: Command): Reply {
-    return this.#watched(command, reply => reply.failed)
+    return this.#watched(command, false)
   }
 
   /** Applies the same write of the same session once more: the answer stays, and nothing happens. */
   replay(command: Command, first: Reply): void {
-    const again = this.#watched(command, () => true)
+    const again = this.#watched(command, true)
     assert.equal(again.failed, first.failed)
     assert.deepEqual(
       Buffer.from(again.payload),
@@ -89,15 +89,18 @@ export class TestReplica {
     return new Tx(this.tx.db, this.#keep)
   }
 
-  #watched(command: Command, mustKeepStill: (reply: Reply) => boolean): Reply {
+  #watched(command: Command, isRetry: boolean): Reply {
     const index = this.machine.appliedIndex + 1
     const [rows, facts] = [rowsWritten(this.tx), memoryFacts(this.tx)]
     const reply = this.machine.apply(index, TERM, command)
-    if (mustKeepStill(reply)) {
+    if (isRetry || reply.failed) {
       const { name } = command.operation.method
-      assert.equal(rowsWritten(this.tx), rows, `${name}: a refusal or a retry writes no row`)
+      const events = this.tx.feed.read(index, 10)
+      const records = !isRetry && events[0]?.what === 'audit' ? 1 : 0
+      // A record is its own row and that of the chain's head.
+      assert.equal(rowsWritten(this.tx), rows + 2 * records, `${name}: a refusal or a retry writes no row`)
       assert.equal(memoryFacts(this.tx), facts, `${name}: a refusal or a retry changes nothing in memory`)
-      assert.deepEqual(this.tx.feed.read(index, 10), [], `${name}: a refusal or a retry is no event`)
+      assert.deepEqual(events.slice(records), [], `${name}: a refusal or a retry is no event`)
     }
     this.#applied += 1
     if (this.#applied % this.#commitEvery === 0) this.machine.commit()
