@@ -34,7 +34,7 @@ export interface Cluster {
   /** Starts it again on its files and its old port. */
   startDatanode(index: number): Promise<void>
   /** Stops the namenode and starts it again on its files, socket and port. */
-  restartNamenode(): Promise<void>
+  restartNamenode(meanwhile?: () => void): Promise<void>
   stop(): Promise<void>
 }
 
@@ -117,8 +117,9 @@ class InProcessCluster implements Cluster {
     await running.stop()
   }
 
-  async restartNamenode(): Promise<void> {
+  async restartNamenode(meanwhile?: () => void): Promise<void> {
     await this.#namenode?.stop()
+    meanwhile?.()
     await this.#startNamenode()
   }
 

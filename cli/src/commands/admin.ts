@@ -43,6 +43,16 @@ export const ADMIN_COMMANDS: readonly CommandRow[] = [
     load: () => import('../admin/changes.ts'),
   },
   {
+    name: 'audit',
+    sentence: 'Verify or export the chain of audit records.',
+    load: () => import('../admin/audit.ts'),
+  },
+  {
+    name: 'break-glass',
+    sentence: 'Let operators into a project for a while, on the record.',
+    load: () => import('../admin/break-glass.ts'),
+  },
+  {
     name: 'backup',
     sentence: 'Save the metadata to a file while everything runs.',
     load: () => import('../admin/backup.ts'),
