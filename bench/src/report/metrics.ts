@@ -18,6 +18,13 @@ export function combineRuns(runs: readonly Metrics[]): Metrics {
   )
 }
 
+/** How long a call takes, in milliseconds. */
+export async function timed(call: () => Promise<unknown>): Promise<number> {
+  const began = performance.now()
+  await call()
+  return performance.now() - began
+}
+
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((left, right) => left - right)
   const middle = sorted.length >> 1

@@ -53,6 +53,20 @@ export const SOAK_RUNS: readonly SoakRun[] = [
     ],
   },
   {
+    name: 'sharecost',
+    workload: 'sharecost',
+    args: [],
+    tenth: ['--sizes', '10,100000'],
+    bars: ['share', 'permission', 'unshare', 'removeMember'].map(step => flat(step, `${step}Ratio`)),
+  },
+  {
+    name: 'projects',
+    workload: 'projects',
+    args: [],
+    tenth: ['--kills', '20'],
+    bars: [noErrors, { name: 'a project is made', metric: 'createMillis', atMost: 50, unit: 'ms' }],
+  },
+  {
     name: 'spotify-64',
     workload: 'spotify',
     args: [...PINNED_THRICE, '--files', '500000', '--connections', '64', '--in-flight', '64'],

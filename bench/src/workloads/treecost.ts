@@ -2,9 +2,10 @@
  * `treecost`: what rename, chmod, contentSummary and recursive removal of a directory cost, and how long
  * everybody else waits meanwhile, for trees from ten files to a million. The time should not follow the size.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as metadata from '@hopbine/common/protocol/metadata.ts'
-import { type Metrics, median } from '../report/metrics.ts'
+import { type Metrics, median, timed } from '../report/metrics.ts'
 import { fillTree, forgetTree, treeOf } from './filled-tree.ts'
 import { Prober } from './prober.ts'
 import { type Bench, defineWorkload } from './workload.ts'
@@ -125,10 +126,4 @@ function ratios(metrics: Metrics, sizes: readonly number[]): Metrics {
       return [`${name}Ratio`, (metrics[`${name}Millis.${largest}`] ?? 0) / least]
     }),
   )
-}
-
-async function timed(call: () => Promise<unknown>): Promise<number> {
-  const began = performance.now()
-  await call()
-  return performance.now() - began
 }
