@@ -1,5 +1,8 @@
 /** `hopbine up`: everything on one machine, in the foreground, on loopback and a Unix socket only. */
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { pkiFolder } from '@hopbine/common/pki/pki-folder.ts'
+import { nodeHosts } from '../admin/node-hosts.ts'
 import { CommandError } from '../exit.ts'
 import { foundGroup, namenodeCount } from '../home/group.ts'
 import { defaultHome, type HomeLayout, homeOf, layoutOf } from '../home/layout.ts'
@@ -90,6 +93,7 @@ export const command = defineCommand({
       const prepared = prepareHome(layout)
       const datanodes = datanodeCount(layout, values.datanodes)
       const sockets = socketsOf(layout, values.namenodes)
+      await makeAuthority(layout)
       return await runSession({
         layout,
         prepared,
@@ -115,6 +119,14 @@ export const command = defineCommand({
     }
   },
 })
+
+/** People's certificates and HTTPS need one. */
+async function makeAuthority(layout: HomeLayout): Promise<void> {
+  const folder = pkiFolder(layout.pkiFolder)
+  if (existsSync(folder.caFile)) return
+  const { ensureAuthority } = await import('@hopbine/common/pki/founding.ts')
+  await ensureAuthority(folder, nodeHosts([]))
+}
 
 function notice(sentence: string): void {
   process.stderr.write(`hopbine up: ${sentence}\n`)

@@ -10,7 +10,7 @@ export const tlsOption = {
   type: 'choice',
   value: 'WHEN',
   choices: ['on', 'accept', 'off'],
-  defaultNote: 'on where there is a certificate, else off',
+  defaultNote: 'on after `admin init` or `join`, accept in a home of `up`, else off',
   sentence: 'TLS between nodes: on; off; accept, which takes it and does not ask for it yet.',
   setting: true,
 } as const satisfies OptionRow
@@ -42,5 +42,5 @@ export function tlsChoice(
       `there is no certificate in ${folder}: make one with \`hopbine admin init\` or \`hopbine admin join\``,
     )
   }
-  return { folder, mode: tls ?? 'on' }
+  return { folder, mode: tls ?? (existsSync(pkiFolder(folder).oneMachineFile) ? 'accept' : 'on') }
 }

@@ -3,10 +3,12 @@
  * TCP with the installation's token. Which of several leads the session finds out. It opens the first
  * connection and never tries again; the session does that later.
  */
+
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import type { TlsDialer } from '@hopbine/common/pki/credentials.ts'
 import { RpcClient, type RpcClientOptions } from '@hopbine/common/rpc/client.ts'
 import type { Address } from '@hopbine/common/rpc/connection.ts'
 import type { Seed } from '@hopbine/common/rpc/server-choice.ts'
@@ -21,6 +23,10 @@ type Door = readonly [Seed, ...Seed[]]
  */
 export async function connectSession(options: ConnectOptions): Promise<RpcClient> {
   const given = givenDoor(options)
+  if (options.certificate !== undefined) {
+    const { personDialer } = await import('./person-dialer.ts')
+    return openDoor(options, overTls(given, personDialer(options.certificate)))
+  }
   if (given !== undefined) return openDoor(options, given)
   const home = options.home ?? process.env.HOPBINE_HOME ?? join(homedir(), '.hopbine')
   const doors = await doorsOf(home, options.token)
@@ -41,6 +47,18 @@ function givenDoor({ socket, servers, host, port, token }: ConnectOptions): Door
   if (host === undefined && port === undefined) return undefined
   if (port === undefined) throw new FsError('INVALID_ARGUMENT', 'connecting to a host needs its port, too')
   return [atTcp({ host: host ?? '127.0.0.1', port }, token)]
+}
+
+/** Never falls back to a socket or a token: the session would be an operator's. */
+function overTls(door: Door | undefined, tls: TlsDialer): Door {
+  const seeds = (door ?? []).flatMap(({ address }) =>
+    'path' in address ? [] : { address: { ...address, tls } },
+  )
+  if (seeds.length > 0) return doorOf(seeds)
+  throw new FsError(
+    'INVALID_ARGUMENT',
+    'a certificate is shown over TCP: give `servers`, or `host` and `port`',
+  )
 }
 
 const atPath = (path: string): Seed => ({ address: { path } })

@@ -2,6 +2,15 @@
 import type { AclChange } from './acl.ts'
 import type { Time } from './status.ts'
 
+/** What proves a person in a project to the namenodes, as PEM. */
+export interface ProjectCertificate {
+  readonly key: string
+  /** The certificate, and those above it. */
+  readonly chain: string
+  /** The cluster's root, by which its namenodes are known. */
+  readonly root: string
+}
+
 export interface ConnectOptions {
   /**
    * Folder of the installation, with `up.json` and `secrets/`. Default `$HOPBINE_HOME`, else `~/.hopbine`.
@@ -20,6 +29,11 @@ export interface ConnectOptions {
   readonly servers?: readonly { readonly host: string; readonly port: number }[]
   /** Content of the token file; needed on TCP. */
   readonly token?: string
+  /**
+   * Connect as a person in a project, over mutual TLS; needs `servers` or `port`. A function is asked before
+   * each connection, so a session outlives its certificate if the function renews it.
+   */
+  readonly certificate?: ProjectCertificate | (() => Promise<ProjectCertificate>)
   /** Act as this user; only a superuser's connection may. Default: who the connection is. */
   readonly user?: string
   /** Groups of `user`, the primary one first. Default: one group of the user's name. */

@@ -117,16 +117,23 @@ export async function issue(issuer: KeyAndCertificate, leaf: Leaf): Promise<stri
   })
 }
 
-/** A list of revoked certificates by their serial numbers in hexadecimal digits, as PEM. */
+export interface Revoked {
+  /** Hexadecimal digits. */
+  readonly serialNumber: string
+  readonly date: Date
+}
+
+/** A list of revoked certificates as PEM; its readers must fetch another within `validMs`. */
 export async function makeRevocationList(
   issuer: KeyAndCertificate,
-  revoked: readonly { readonly serialNumber: string; readonly date: Date }[],
+  revoked: readonly Revoked[],
+  validMs = ISSUER_DAYS * DAY_MS,
 ): Promise<string> {
   const { subjectName } = new X509Certificate(issuer.certificatePem)
   const list = await X509CrlGenerator.create({
     issuer: subjectName.toString(),
     thisUpdate: new Date(),
-    nextUpdate: new Date(Date.now() + ISSUER_DAYS * DAY_MS),
+    nextUpdate: new Date(Date.now() + validMs),
     entries: revoked.map(({ serialNumber, date }) => ({ serialNumber, revocationDate: date })),
     signingAlgorithm: ALGORITHM,
     signingKey: await signingKey(issuer.keyPem),
@@ -158,7 +165,12 @@ export async function publicKeyInRequest(der: Uint8Array): Promise<Buffer> {
     await verifyingKey(publicKey)
     if (await request.verify()) return publicKey
   } catch (error) {
-    throw new FsError('INVALID_ARGUMENT', 'this is no certificate request', {}, { cause: error })
+    throw new FsError(
+      'INVALID_ARGUMENT',
+      'this is no certificate request for a key on curve P-256',
+      {},
+      { cause: error },
+    )
   }
   throw new FsError('INVALID_ARGUMENT', 'the certificate request is not signed with its own key')
 }

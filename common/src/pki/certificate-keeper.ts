@@ -3,13 +3,15 @@
  * time are over, and follows the list of revoked ones. It only writes files; who uses them sees them change.
  * Several processes of a home may do it at once: each file is whole at any time, and the last one stays.
  */
+
 import type { X509Certificate } from 'node:crypto'
 import { renewCertificate } from '../protocol/certificates.ts'
 import { RpcClient } from '../rpc/client.ts'
 import type { NodeCredentials } from './credentials.ts'
 import { isNodeRole } from './peer-name.ts'
 import { certificatesIn } from './pem.ts'
-import { readIfThere, writeWhole } from './pki-folder.ts'
+import { joinedAt, readIfThere, writeWhole } from './pki-folder.ts'
+import { renewalMs } from './renewal.ts'
 
 export interface KeeperOptions {
   readonly credentials: NodeCredentials
@@ -19,8 +21,6 @@ export interface KeeperOptions {
 /** How often it looks, in milliseconds; of a certificate that is good for less than a day, oftener. */
 const LOOK_MS = 60_000
 const LOOK_MS_MIN = 1_000
-/** Share of its time after which a certificate is renewed. */
-const RENEWAL_SHARE = 2 / 3
 
 export class CertificateKeeper {
   readonly #options: KeeperOptions
@@ -34,6 +34,12 @@ export class CertificateKeeper {
 
   start(): void {
     this.#later()
+  }
+
+  /** For a machine that was off for weeks: renews before anybody is shown the old certificate. */
+  async catchUp(): Promise<void> {
+    const { own, folder } = this.#options.credentials
+    if (Date.now() > renewalMs(own) && joinedAt(folder) === undefined) await this.#look()
   }
 
   async stop(): Promise<void> {
@@ -56,9 +62,7 @@ export class CertificateKeeper {
     const { credentials, report } = this.#options
     try {
       await credentials.reload()
-      const { notBeforeMs, notAfterMs } = credentials.own
-      const isDue = Date.now() > notBeforeMs + (notAfterMs - notBeforeMs) * RENEWAL_SHARE
-      const { joinedAt } = await import('./joining.ts')
+      const isDue = Date.now() > renewalMs(credentials.own)
       const place = joinedAt(credentials.folder)
       if (place !== undefined) await this.#ask(place, isDue)
       else if (isDue) await this.#signHere()

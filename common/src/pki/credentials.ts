@@ -8,7 +8,7 @@ import { statSync } from 'node:fs'
 import { connect, type PeerCertificate, type TLSSocket } from 'node:tls'
 import { FsError, isFsError } from '../base/errors.ts'
 import { isNodeRole, type NodeRole, type PeerName, peerNameIn } from './peer-name.ts'
-import { blocksIn, certificatesIn } from './pem.ts'
+import { blocksIn, certificatesIn, fingerprintOf } from './pem.ts'
 import { type PkiFolder, pkiFolder, readIfThere, readSecret } from './pki-folder.ts'
 
 /** Who is at the other end of a connection, by its certificate. */
@@ -16,6 +16,8 @@ export interface TlsPeer {
   readonly name: PeerName
   /** Upper-case hexadecimal digits, as Node tells them. */
   readonly serialNumber: string
+  /** SHA-256 of the certificate, in hexadecimal digits. */
+  readonly fingerprint: string
   readonly notBeforeMs: number
   readonly notAfterMs: number
 }
@@ -30,6 +32,8 @@ export interface TlsMaterial {
 
 /** Opens connections to servers of one role. */
 export interface TlsDialer {
+  /** Awaited before each `dial`, to renew what it will show. */
+  prepare?(): Promise<void>
   /** What goes wrong is an event `error` of the socket. */
   dial(host: string, port: number): TLSSocket
   /** What such an error means, if it has to do with TLS. */
@@ -183,8 +187,28 @@ export class NodeCredentials {
   }
 }
 
+/**
+ * For whoever is no node: trusts namenodes of that root, and shows a key with its chain, or nothing of its
+ * own.
+ */
+export function namenodeDialer(root: X509Certificate, own?: Pick<TlsMaterial, 'key' | 'cert'>): TlsDialer {
+  const { cluster } = peerNameIn(root)
+  return {
+    refusalOf: handshakeRefusal,
+    dial: (host, port) =>
+      connect({
+        host,
+        port,
+        ...own,
+        ca: root.toString(),
+        minVersion: 'TLSv1.3',
+        checkServerIdentity: (_host, { raw }) => requireNamenode(new X509Certificate(raw), cluster),
+      }).setNoDelay(true),
+  }
+}
+
 /** Undefined for a namenode of the cluster, else why it is none; its chain was verified before. */
-export function requireNamenode(certificate: X509Certificate, cluster: string): FsError | undefined {
+function requireNamenode(certificate: X509Certificate, cluster: string): FsError | undefined {
   try {
     const { role, id, cluster: found } = peerNameIn(certificate)
     if (found === cluster && role === 'namenode') return undefined
@@ -233,6 +257,7 @@ function peerOf(certificate: X509Certificate): TlsPeer {
   return {
     name: peerNameIn(certificate),
     serialNumber: certificate.serialNumber,
+    fingerprint: fingerprintOf(certificate).toString('hex'),
     notBeforeMs: certificate.validFromDate.getTime(),
     notAfterMs: certificate.validToDate.getTime(),
   }

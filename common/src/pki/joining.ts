@@ -10,10 +10,10 @@ import { FsError } from '../base/errors.ts'
 import { joinCluster } from '../protocol/certificates.ts'
 import { Connection } from '../rpc/connection.ts'
 import { makeKey, makeRequest, publicKeyOf } from './authority.ts'
-import { handshakeRefusal, requireNamenode, type TlsDialer } from './credentials.ts'
+import { handshakeRefusal, namenodeDialer } from './credentials.ts'
 import { type PeerName, peerNameIn } from './peer-name.ts'
 import { certificatesIn, fingerprintOf, pemOf } from './pem.ts'
-import { makePrivateFolder, type PkiFolder, readIfThere, readSecret, writeWhole } from './pki-folder.ts'
+import { makePrivateFolder, type PkiFolder, readSecret, writeWhole } from './pki-folder.ts'
 import type { Token } from './token.ts'
 
 export interface Place {
@@ -44,7 +44,7 @@ export async function join(
   const csr = await makeRequest(keyPem, 'newcomer')
   const request = { secret: token.secret, csr, hosts: [...hosts] }
   const { chain } = await Connection.ask(
-    { ...place, tls: newcomersDialer(root) },
+    { ...place, tls: namenodeDialer(root) },
     joinCluster,
     request,
     CONNECT_MS,
@@ -55,12 +55,6 @@ export async function join(
   writeWhole(folder.nodeFile, keyPem + chain)
   rmSync(folder.joiningKeyFile)
   return name
-}
-
-/** Where a node that joined renews its certificate; undefined: beside the issuer itself. */
-export function joinedAt(folder: PkiFolder): Place | undefined {
-  const text = readIfThere(folder.joinedFile)
-  return text === undefined ? undefined : (JSON.parse(text) as Place)
 }
 
 /** Throws UNAUTHENTICATED for a chain that is not this root's, or not for this key. Answers whom it names. */
@@ -120,22 +114,6 @@ function chainOf(certificate: DetailedPeerCertificate): X509Certificate[] {
     each = each.issuerCertificate
   }
   return chain
-}
-
-/** Trusts namenodes of that root, and shows nothing of its own. */
-function newcomersDialer(root: X509Certificate): TlsDialer {
-  const { cluster } = peerNameIn(root)
-  return {
-    refusalOf: handshakeRefusal,
-    dial: (host, port) =>
-      connect({
-        host,
-        port,
-        ca: pemOf(root.raw, 'CERTIFICATE'),
-        minVersion: 'TLSv1.3',
-        checkServerIdentity: (_host, { raw }) => requireNamenode(new X509Certificate(raw), cluster),
-      }),
-  }
 }
 
 function refusal(reason: string, sentence: string): FsError {

@@ -17,6 +17,9 @@ export interface PeerName {
 export const NODE_ROLES = ['namenode', 'datanode'] as const
 export type NodeRole = (typeof NODE_ROLES)[number]
 
+/** Role of a person in a project; the id is `PROJECT_ID.ACCOUNT_ID`, since projects are renamed. */
+export const PERSON_ROLE = 'person'
+
 /** Characters of an id: those that stand for themselves in a URI and in a file's name. */
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
 const URI = /^hopbine:\/\/([0-9a-f]{16})\/([a-z][a-z-]{0,31})\/([A-Za-z0-9][A-Za-z0-9._-]{0,63})$/

@@ -10,6 +10,7 @@
  *   issuer.pem       private key of the issuer and its certificate: the part that must be online
  *   issued.jsonl     a line per certificate: who got which number, until when
  *   revoked.pem      the list of revoked certificates, signed by the issuer
+ *   one-machine      says that `up` made the authority, for people: nodes do not need TLS among themselves
  *   invitations/     the digest of each token that was given out, and what was made of it
  */
 import {
@@ -35,6 +36,7 @@ export interface PkiFolder {
   readonly issuerFile: string
   readonly issuedFile: string
   readonly revokedFile: string
+  readonly oneMachineFile: string
   readonly invitationsFolder: string
 }
 
@@ -49,6 +51,7 @@ export function pkiFolder(path: string): PkiFolder {
     issuerFile: join(path, 'issuer.pem'),
     issuedFile: join(path, 'issued.jsonl'),
     revokedFile: join(path, 'revoked.pem'),
+    oneMachineFile: join(path, 'one-machine'),
     invitationsFolder: join(path, 'invitations'),
   }
 }
@@ -69,6 +72,12 @@ export function readIfThere(path: string): string | undefined {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw error
   }
+}
+
+/** Where a node that joined renews its certificate; undefined: beside the issuer itself. */
+export function joinedAt(folder: PkiFolder): { host: string; port: number } | undefined {
+  const text = readIfThere(folder.joinedFile)
+  return text === undefined ? undefined : (JSON.parse(text) as { host: string; port: number })
 }
 
 /** Reads a file with a private key. Throws ACCESS_DENIED where others may read it too. */

@@ -1,14 +1,21 @@
 /**
  * The online part of a cluster's authority: makes certificates of nodes with the issuer's key in the folder,
- * notes each in `issued.jsonl` before anybody gets it, and revokes them. Certificates of users would come
- * from the same issuer under roles of their own.
+ * notes each in `issued.jsonl` before anybody gets it, and revokes them. Those of people come from the same
+ * issuer, and are noted in the metadata.
  */
 
 import { X509Certificate } from 'node:crypto'
 import { appendFileSync, closeSync, existsSync, fsyncSync, openSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { FsError } from '../base/errors.ts'
-import { issue, type KeyAndCertificate, makeRevocationList, validFor } from './authority.ts'
+import {
+  issue,
+  type KeyAndCertificate,
+  type Leaf,
+  makeRevocationList,
+  type Revoked,
+  validFor,
+} from './authority.ts'
 import { isNodeRole, isPeerId, type NodeRole, type PeerName, peerNameIn, uriOf } from './peer-name.ts'
 import { blocksIn } from './pem.ts'
 import { type PkiFolder, readIfThere, readSecret, writeWhole } from './pki-folder.ts'
@@ -74,7 +81,7 @@ export class Signer {
   async sign({ role, id, publicKey, hosts }: NodeRequest): Promise<string> {
     requireNames(role, id, hosts)
     const name: PeerName = { cluster: this.cluster, role, id }
-    const certificate = await issue(this.#issuer, {
+    const chain = await this.certify({
       publicKey,
       commonName: id,
       uri: uriOf(name),
@@ -82,9 +89,14 @@ export class Signer {
       usages: ['client', 'server'],
       validity: validFor(this.#validMs),
     })
-    const { serialNumber, validToDate } = new X509Certificate(certificate)
+    const { serialNumber, validToDate } = new X509Certificate(chain)
     this.enter({ serialNumber, role, id, notAfterMs: validToDate.getTime() })
-    return certificate + this.#issuer.certificatePem + this.#roots
+    return chain
+  }
+
+  /** A certificate and those above it up to the root, as PEM, without a note in the book of nodes. */
+  async certify(leaf: Leaf): Promise<string> {
+    return (await issue(this.#issuer, leaf)) + this.#issuer.certificatePem + this.#roots
   }
 
   /**
@@ -97,11 +109,16 @@ export class Signer {
       ({ id, serialNumber }) => id === idOrSerialNumber || serialNumber === idOrSerialNumber.toUpperCase(),
     )
     for (const each of found) if (each.revokedMs === undefined) this.enter({ ...each, revokedMs })
-    const revoked = this.issued().flatMap(({ serialNumber, revokedMs: since }) =>
-      since === undefined ? [] : [{ serialNumber, date: new Date(since) }],
-    )
-    writeWhole(this.#folder.revokedFile, await makeRevocationList(this.#issuer, revoked), 0o644)
+    writeWhole(this.#folder.revokedFile, await this.revocationList([]), 0o644)
     return found
+  }
+
+  /** The revoked nodes and these others, as PEM. */
+  revocationList(others: readonly Revoked[], validMs?: number): Promise<string> {
+    const nodes = this.issued().flatMap(({ serialNumber, revokedMs }) =>
+      revokedMs === undefined ? [] : [{ serialNumber, date: new Date(revokedMs) }],
+    )
+    return makeRevocationList(this.#issuer, [...nodes, ...others], validMs)
   }
 
   /** All certificates that it made, each with its latest note. A line without its end was never valid. */

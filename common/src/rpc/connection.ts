@@ -272,9 +272,10 @@ export function errorOf(value: ValueOf<typeof failure>): FsError {
   return new FsError(codeOfWire(value.code), value.message, details)
 }
 
-function connected(address: Address, connectMs: number): Promise<Socket> {
+async function connected(address: Address, connectMs: number): Promise<Socket> {
+  const tls = 'host' in address ? address.tls : undefined
+  if (tls?.prepare !== undefined) await tls.prepare()
   return new Promise((resolve, reject) => {
-    const tls = 'host' in address ? address.tls : undefined
     const socket =
       'host' in address && tls !== undefined
         ? tls.dial(address.host, address.port)

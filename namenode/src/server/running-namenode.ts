@@ -67,6 +67,7 @@ export class RunningNamenode {
       await replica.beginTerm()
       await this.#begin(this.#leaderships)
     }
+    await this.#keeper?.catchUp()
     await this.#server.listenUnix(socketPath)
     this.#keeper?.start()
     return {
