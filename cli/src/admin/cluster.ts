@@ -1,102 +1,84 @@
 /**
- * `hopbine admin cluster`: the group of namenodes at a glance, and who leads it. Asks each member itself, so
- * that it also tells of a group that serves nobody. Exit code 1 where something needs a hand.
+ * `hopbine admin cluster`: the group of namenodes at a glance, who leads it and who belongs to it. `status`
+ * asks each member itself, so that it also tells of a group that serves nobody.
  */
 import { transferLeadership } from '@hopbine/common/protocol/raft.ts'
 import { EXIT, UsageError } from '../exit.ts'
-import { homeOf, layoutOf } from '../home/layout.ts'
+import { type HomeLayout, homeOf, layoutOf } from '../home/layout.ts'
+import { requireTcpAddress } from '../options/addresses.ts'
 import { defineCommand } from '../options/command.ts'
 import { homeOption, jsonOption } from '../options/common.ts'
 import { Printer } from '../output/printer.ts'
-import { tableLines } from '../output/table.ts'
-import { withFileSystem } from './connection.ts'
-import { askMembers, type MemberAnswer } from './group-members.ts'
+import { sessionAt } from '../up/first-contact.ts'
+import { add, type Operator, type Outcome, remove, replace } from './group-changes.ts'
+import { healthOf, memberLines } from './group-health.ts'
+import { askMembers, localNamenodes } from './group-members.ts'
 
-/** A member so many entries behind is told of; less is what is on its way. */
-const BEHIND_MAX = 10_000
+const USAGE = 'status | add HOST:PORT | remove MEMBER | replace MEMBER [HOST:PORT] | transfer MEMBER'
 
 export const command = defineCommand({
   name: 'admin cluster',
-  sentence: 'Shows how the members of the group of namenodes are, or lets another one lead.',
-  usage: 'status | transfer MEMBER',
-  words: [1, 2],
-  options: [homeOption, jsonOption],
-  notes: ['Exit code 1 where a member is away or behind, or nobody leads.'],
-  async run({ values, positionals: [verb, word] }) {
-    if (verb === 'transfer') return transfer(values.home, word)
-    if (verb !== 'status' || word !== undefined) {
-      throw new UsageError('say status, or transfer with the number of a member')
-    }
-    const answers = await askMembers(layoutOf(homeOf(values.home)))
-    const out = new Printer()
-    const health = healthOf(answers)
-    if (values.json)
-      await out.json({ isSound: health.isSound, sentences: health.sentences, members: answers })
-    else for (const line of [...health.sentences, '', ...memberLines(answers)]) await out.line(line)
-    await out.flush()
-    return health.isSound ? EXIT.ok : EXIT.failure
+  sentence: 'Shows the group of namenodes, changes its members while it runs, or lets another one lead.',
+  usage: USAGE,
+  words: [1, 3],
+  options: [
+    homeOption,
+    { name: 'observer', type: 'flag', sentence: 'With add: the newcomer gets the log, and never a vote.' },
+    jsonOption,
+  ],
+  notes: [
+    'status exits with 1 where a member is away or behind, a change is under way, or nobody leads.',
+    'add and replace print the command that starts the newcomer. It gets its vote when it has caught up.',
+    'A lost member of `hopbine up` that is replaced without an address is started again by `up`.',
+  ],
+  async run({ values, positionals }) {
+    const layout = layoutOf(homeOf(values.home))
+    if (values.observer && positionals[0] !== 'add') throw new UsageError('--observer goes with add only')
+    if (positionals.join(' ') === 'status') return status(layout, values.json)
+    const change = changeOf(positionals, values.observer)
+    const session = sessionAt(
+      layout,
+      localNamenodes(layout).map(({ socket }) => socket),
+    )
+    const outcome = await change({ layout, session }).finally(() => session.close())
+    await print(values.json, outcome, outcome.sentences)
+    return EXIT.ok
   },
 })
 
-async function transfer(home: string | undefined, word: string | undefined): Promise<number> {
-  const to = Number(word)
-  if (word === undefined || !Number.isInteger(to) || to < 1) {
-    throw new UsageError('transfer needs the number of the member that shall lead')
-  }
-  await withFileSystem(home, fs => fs.call(transferLeadership, { to }))
-  process.stderr.write(`member ${to} leads\n`)
-  return EXIT.ok
+async function status(layout: HomeLayout, isJson: boolean): Promise<number> {
+  const group = await askMembers(layout)
+  const health = healthOf(group)
+  await print(isJson, { ...health, ...group }, [...health.sentences, '', ...memberLines(group.members)])
+  return health.isSound ? EXIT.ok : EXIT.failure
 }
 
-/** What is to be said of the group, in sentences, and whether nothing needs a hand. */
-export function healthOf(answers: readonly MemberAnswer[]): { isSound: boolean; sentences: string[] } {
-  const present = answers.flatMap(({ status }) => (status === undefined ? [] : [status]))
-  const leader = present.find(({ serves }) => serves)
-  const voters = answers.length
-  const sentences = [headOf(answers, leader?.self, leader?.term)]
-  const away = answers.filter(({ status }) => status === undefined)
-  for (const { id, role, reason } of away) {
-    sentences.push(`Member ${id} does not answer (${reason}): its log is logs/${role}.log.`)
+/** Throws UsageError. */
+function changeOf(
+  [verb = '', word, address]: readonly string[],
+  isObserver: boolean,
+): (operator: Operator) => Promise<Outcome> {
+  const isKnown =
+    verb === 'replace' || (['add', 'remove', 'transfer'].includes(verb) && address === undefined)
+  if (!isKnown || word === undefined) throw new UsageError(`say ${USAGE}`)
+  if (verb === 'add') {
+    const newcomer = requireTcpAddress(word)
+    return operator => add(operator, newcomer, isObserver)
   }
-  const behind = present.filter(({ applied }) => (leader?.committed ?? applied) - applied > BEHIND_MAX)
-  for (const { self, applied } of behind) {
-    sentences.push(`Member ${self} is ${(leader?.committed ?? 0) - applied} entries behind and catches up.`)
+  if (!/^[1-9]\d{0,8}$/.test(word)) throw new UsageError(`${verb} needs the number of a member`)
+  const member = Number(word)
+  const place = address === undefined ? undefined : requireTcpAddress(address)
+  if (verb === 'replace') return operator => replace(operator, member, place)
+  if (verb === 'remove') return operator => remove(operator, member)
+  return async ({ session }) => {
+    await session.call(transferLeadership, { to: member })
+    return { member, sentences: [`Member ${member} leads.`] }
   }
-  const spare = Math.ceil(voters / 2) - 1 - away.length
-  if (leader === undefined) {
-    const needed = Math.floor(voters / 2) + 1
-    sentences.push(
-      present.length < needed
-        ? `Nothing is served before ${needed} of ${voters} members answer: start those that are away.`
-        : 'An election is under way, or members cannot reach one another: ask again in a moment.',
-    )
-  } else if (spare > 0)
-    sentences.push(`It goes on when ${spare === 1 ? 'one member fails' : `${spare} fail`}.`)
-  else if (voters > 1) sentences.push('It does not go on if a further member fails.')
-  return { isSound: leader !== undefined && away.length === 0 && behind.length === 0, sentences }
 }
 
-function headOf(
-  answers: readonly MemberAnswer[],
-  leader: number | undefined,
-  term: number | undefined,
-): string {
-  const { length } = answers
-  if (length === 1) return 'One namenode, without a group: it serves while it runs.'
-  if (leader === undefined) return `A group of ${length} namenodes, and none of them leads.`
-  return `A group of ${length} namenodes: member ${leader} leads in term ${term}.`
-}
-
-function memberLines(answers: readonly MemberAnswer[]): string[] {
-  const head = ['Member', 'Address', 'Role', 'Term', 'Log', 'Committed', 'Applied', 'Behind']
-  const committed = Math.max(0, ...answers.map(({ status }) => status?.committed ?? 0))
-  const rows = answers.map(({ id, rpc, status }) => {
-    const address = `${rpc.host}:${rpc.port}`
-    if (status === undefined) return [String(id), address, 'away', '-', '-', '-', '-', '-']
-    const { role, term, firstIndex, lastIndex, applied } = status
-    const figures = [term, `${firstIndex}–${lastIndex}`, status.committed, applied, committed - applied]
-    return [String(id), address, role, ...figures.map(String)]
-  })
-  const right = 'right' as const
-  return tableLines([head, ...rows], [right, 'left', 'left', right, right, right, right, right])
+async function print(isJson: boolean, value: object, lines: readonly string[]): Promise<void> {
+  const out = new Printer()
+  if (isJson) await out.json(value)
+  else for (const line of lines) await out.line(line)
+  await out.flush()
 }

@@ -4,7 +4,7 @@ import { parseToken } from '@hopbine/common/pki/token.ts'
 import { EXIT, UsageError } from '../exit.ts'
 import { homeOf, layoutOf } from '../home/layout.ts'
 import { makeHomeFolder } from '../home/prepare.ts'
-import { tcpAddress } from '../options/addresses.ts'
+import { requireTcpAddress } from '../options/addresses.ts'
 import { defineCommand } from '../options/command.ts'
 import { homeOption, jsonOption } from '../options/common.ts'
 import { Printer } from '../output/printer.ts'
@@ -35,8 +35,7 @@ export const command = defineCommand({
     const at = word.indexOf('@')
     if (at < 0) throw new UsageError('say TOKEN@HOST:PORT, as `hopbine admin invite` printed it')
     const token = parseToken(word.slice(0, at))
-    const place = tcpAddress(word.slice(at + 1))
-    if (place === undefined) throw new UsageError(`${JSON.stringify(word.slice(at + 1))} is no HOST:PORT`)
+    const place = requireTcpAddress(word.slice(at + 1))
     const layout = layoutOf(homeOf(values.home))
     makeHomeFolder(layout)
     const folder = pkiFolder(layout.pkiFolder)

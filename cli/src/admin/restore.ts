@@ -2,11 +2,12 @@
  * `hopbine admin restore FILE`: puts a backup in the place of the namenode's store, while nothing runs on
  * the home. It asks the namenode's own code to do it and touches no file of it itself.
  */
-import { accessSync, constants, existsSync } from 'node:fs'
+import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Restored } from '@hopbine/namenode/server/restore.ts'
 import { CommandError, EXIT } from '../exit.ts'
-import { homeOf, layoutOf } from '../home/layout.ts'
+import { memberIds, noteMemberIds } from '../home/group.ts'
+import { type HomeLayout, homeOf, layoutOf } from '../home/layout.ts'
 import { makeHomeFolder, prepareHome } from '../home/prepare.ts'
 import { readUpFile } from '../home/up-file.ts'
 import { defineCommand } from '../options/command.ts'
@@ -24,6 +25,7 @@ export const command = defineCommand({
   notes: [
     'Everything after the backup is undone. The metadata of before is kept beside it; its name is told.',
     'Restores onto an empty home, too: then bring the folders datanode-N of the old one.',
+    'Members of a group get new numbers. Those that run outside the home must be emptied and join again.',
   ],
   async run({ values, positionals }) {
     const file = resolve(positionals[0] ?? '')
@@ -42,12 +44,7 @@ export const command = defineCommand({
     )
     try {
       prepareHome(layout)
-      if (existsSync(layout.groupFile)) {
-        const what = `${layout.home} has a group of namenodes, whose members cannot be put back one by one`
-        throw new CommandError(`${what}: restore onto an empty home, which has one namenode`)
-      }
-      const { restoreBackup } = await import('@hopbine/namenode/server/restore.ts')
-      const restored = restoreBackup(layout.namenodeFolder, file)
+      const restored = await restoreHome(layout, file)
       const out = new Printer()
       if (values.json) await out.json({ home: layout.home, ...restored })
       else for (const line of lines(layout.home, restored)) await out.line(line)
@@ -59,9 +56,20 @@ export const command = defineCommand({
   },
 })
 
+async function restoreHome(layout: HomeLayout, file: string): Promise<Restored> {
+  const { restoreBackup } = await import('@hopbine/namenode/server/restore.ts')
+  const ids = memberIds(layout)
+  const [first, ...others] = ids.map((_, index) => layout.memberFolder(index + 1))
+  if (first === undefined) return restoreBackup(layout.namenodeFolder, file)
+  const restored = restoreBackup(first, file, { others, idMax: Math.max(...ids) })
+  noteMemberIds(layout, restored.members)
+  return restored
+}
+
 function lines(home: string, restored: Restored): string[] {
   const { index, files, directories, former } = restored
   const lines = [`restored ${files} files and ${directories} directories as of index ${index} to ${home}`]
+  if (restored.members.length > 0) lines.push(`its namenodes are members ${restored.members.join(', ')} now`)
   if (former !== undefined) lines.push(`what was there before lies in ${former}`)
   return [...lines, 'start it with `hopbine up`']
 }

@@ -9,7 +9,7 @@ export const ADMIN_COMMANDS: readonly CommandRow[] = [
   },
   {
     name: 'cluster',
-    sentence: 'Show the group of namenodes, or let another member lead.',
+    sentence: 'Show the group of namenodes; add, remove or replace members; let another one lead.',
     load: () => import('../admin/cluster.ts'),
   },
   {

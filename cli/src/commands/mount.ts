@@ -95,7 +95,7 @@ export const command = defineCommand({
         connect:
           values.socket.length === 0
             ? { home: layout.home }
-            : { socket: values.socket.map(path => resolve(path)) },
+            : { home: layout.home, socket: values.socket.map(path => resolve(path)) },
         path,
         directory,
         readOnly: values['read-only'],

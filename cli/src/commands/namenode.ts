@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { CommandError } from '../exit.ts'
 import { layoutOf } from '../home/layout.ts'
+import { freePorts } from '../home/ports.ts'
 import { ensureToken, privateFolder } from '../home/secrets.ts'
 import { socketPath } from '../home/socket-path.ts'
 import { parseMember } from '../options/addresses.ts'
@@ -45,7 +46,35 @@ export const command = defineCommand({
       type: 'text',
       value: 'NUMBER=HOST:PORT',
       multiple: true,
-      sentence: 'Where a member of its group listens, itself included; absent: the namenode is alone.',
+      sentence:
+        'Where a member of its group listens, itself included; founders need it, later the log knows.',
+    },
+    {
+      name: 'join',
+      type: 'text',
+      value: '[TOKEN@]HOST:PORT',
+      sentence:
+        'Joins the group of that namenode, unless it has joined before; see `hopbine admin cluster add`.',
+    },
+    {
+      name: 'advertised-host',
+      type: 'text',
+      value: 'HOST',
+      defaultNote: 'the address it listens on',
+      sentence: 'By which name or address other members and clients reach it.',
+    },
+    {
+      name: 'hold-version',
+      type: 'count',
+      minimum: 1,
+      defaultNote: 'the newest it knows',
+      sentence: 'Keeps the cluster version from rising above this, so that no newer command enters the log.',
+    },
+    {
+      name: 'kept-log-mib',
+      type: 'count',
+      default: 1024,
+      sentence: 'Log kept for members that are away, in MiB; one that misses more gets a snapshot.',
     },
     {
       name: 'metrics-port',
@@ -71,7 +100,9 @@ export const command = defineCommand({
     const socketFile = values.socket === undefined ? ownSocket(dataFolder) : resolve(values.socket)
     const tokenFile = resolve(values['token-file'] ?? `${dataFolder}/../secrets/rpc.token`)
     const members = values.member.map(text => parseMember('member', text))
+    const removal = Promise.withResolvers<void>()
     return runRole({
+      over: removal.promise,
       role: 'namenode',
       dataFolder,
       facts: [`socket ${socketFile}`],
@@ -79,12 +110,31 @@ export const command = defineCommand({
         checkPath(dataFolder)
         if (values.socket === undefined) makePrivate(dirname(socketFile))
         if (values['token-file'] === undefined && makePrivate(dirname(tokenFile))) ensureToken(tokenFile)
+        let { port } = values
+        if (values.join !== undefined) {
+          // The group is told the port before anybody listens there.
+          port ||= (await freePorts(values.host, 1))[0] as number
+          const own = { host: values['advertised-host'] ?? values.host, port }
+          const { joinGroup } = await import('../admin/join-group.ts')
+          const id = await joinGroup(values.join, {
+            dataFolder,
+            tokenFile,
+            own,
+            tls: values.tls,
+            pki: values.pki,
+          })
+          process.stderr.write(`this namenode is member ${id} of its group\n`)
+        }
         const { startNamenode } = await import('@hopbine/namenode/server/namenode.ts')
         return startNamenode({
           dataDir: dataFolder,
           socketPath: socketFile,
           host: values.host,
-          port: values.port,
+          port,
+          advertisedHost: values['advertised-host'],
+          holdVersion: values['hold-version'],
+          keptLogBytes: values['kept-log-mib'] * 1024 * 1024,
+          onRemoved: removal.resolve,
           tokenFile,
           tls: tlsChoice(dataFolder, values.tls, values.pki),
           ...(members.length === 0 ? {} : { members }),

@@ -107,9 +107,9 @@ export const command = defineCommand({
         tls: values.tls,
         mounts: values.mount.map(directory => resolve(directory)),
         onServing: async () => {
-          const heard = await awaitDatanodes(sockets, datanodes)
+          const heard = await awaitDatanodes(layout, sockets, datanodes)
           if (heard < datanodes) notice(`only ${heard} of ${datanodes} datanodes have registered so far`)
-          if (prepared.fresh) await makeFirstFolders(sockets)
+          if (prepared.fresh) await makeFirstFolders(layout, sockets)
         },
         onReady: up => announce(up, values.json),
         onNotice: notice,

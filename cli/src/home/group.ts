@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { userInfo } from 'node:os'
+import { isFsError } from '@hopbine/common/base/errors.ts'
 import {
   drawFirstFacts,
   type FirstFacts,
@@ -17,6 +18,8 @@ import { writeWhole } from './write-whole.ts'
 
 interface GroupFile {
   readonly namenodes: number
+  /** Numbers of the members in the folders namenode-1, namenode-2, …; absent: 1, 2, … */
+  readonly ids?: readonly number[]
   /** Present until all members are founded. */
   readonly founding?: FirstFacts
 }
@@ -49,6 +52,26 @@ export function foundGroup(layout: HomeLayout, namenodes: number): void {
     if (readMembership(folder) === undefined) foundMember(folder, { self, voters, first })
   }
   writeGroup(layout, { namenodes })
+}
+
+/** Numbers of the members that `up` runs, in the order of their folders; none for a single namenode. */
+export function memberIds(layout: HomeLayout): readonly number[] {
+  const group = readGroup(layout)
+  return group?.ids ?? Array.from({ length: group?.namenodes ?? 0 }, (_, index) => index + 1)
+}
+
+export function noteMemberIds(layout: HomeLayout, ids: readonly number[]): void {
+  writeGroup(layout, { namenodes: ids.length, ids })
+}
+
+/** Whether the member in a folder was removed from its group. Of a damaged folder its own start tells. */
+export function isRemoved(folder: string): boolean {
+  try {
+    return readMembership(folder)?.isRemoved === true
+  } catch (error) {
+    if (isFsError(error, 'CORRUPT')) return false
+    throw error
+  }
 }
 
 function readGroup(layout: HomeLayout): GroupFile | undefined {

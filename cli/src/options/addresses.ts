@@ -25,6 +25,13 @@ export function parseMember(option: string, text: string): TcpAddress & { readon
   throw new UsageError(`--${option} must be NUMBER=HOST:PORT, not ${JSON.stringify(text)}`)
 }
 
+/** Throws UsageError. */
+export function requireTcpAddress(text: string): TcpAddress {
+  const address = tcpAddress(text)
+  if (address !== undefined) return address
+  throw new UsageError(`${JSON.stringify(text)} is no HOST:PORT`)
+}
+
 /** Undefined for what is no HOST:PORT. */
 export function tcpAddress(text: string): TcpAddress | undefined {
   const found = /^(?:\[(?<six>[0-9a-fA-F:]+)\]|(?<name>[^:]+)):(?<port>\d{1,5})$/.exec(text)?.groups

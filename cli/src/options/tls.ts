@@ -34,7 +34,7 @@ export function tlsChoice(
   tls: 'on' | 'accept' | 'off' | undefined,
   pki: string | undefined,
 ): TlsChoice | undefined {
-  const folder = pki === undefined ? join(dirname(dataFolder), 'pki') : resolve(pki)
+  const folder = pkiPath(dataFolder, pki)
   const isThere = existsSync(pkiFolder(folder).nodeFile)
   if (tls === 'off' || (tls === undefined && !isThere)) return undefined
   if (!isThere) {
@@ -43,4 +43,9 @@ export function tlsChoice(
     )
   }
   return { folder, mode: tls ?? (existsSync(pkiFolder(folder).oneMachineFile) ? 'accept' : 'on') }
+}
+
+/** The folder that `--pki` stands for. */
+export function pkiPath(dataFolder: string, pki: string | undefined): string {
+  return pki === undefined ? join(dirname(dataFolder), 'pki') : resolve(pki)
 }

@@ -4,10 +4,12 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isFsError } from '@hopbine/common/base/errors.ts'
+import { homeProof } from '@hopbine/common/pki/home-proof.ts'
 import { status } from '@hopbine/common/protocol/cluster.ts'
 import { chmod, mkdirs } from '@hopbine/common/protocol/metadata.ts'
 import { RpcClient } from '@hopbine/common/rpc/client.ts'
 import type { Seed } from '@hopbine/common/rpc/server-choice.ts'
+import type { HomeLayout } from '../home/layout.ts'
 
 /** How long the question may take, in milliseconds. */
 const PATIENCE_MS = 1_000
@@ -31,8 +33,8 @@ export async function socketAnswers(path: string | undefined): Promise<boolean> 
  * The operator's home directory, so that relative paths work at once, and a folder where everyone may
  * write.
  */
-export async function makeFirstFolders(sockets: readonly string[]): Promise<void> {
-  const client = sessionAt(sockets)
+export async function makeFirstFolders(layout: HomeLayout, sockets: readonly string[]): Promise<void> {
+  const client = sessionAt(layout, sockets)
   try {
     const { user } = await client.welcome()
     await client.call(mkdirs, { path: `/user/${user}`, mode: 0o755 })
@@ -48,8 +50,12 @@ const REGISTRATION_MS = 10_000
 const REGISTRATION_POLL_MS = 50
 
 /** Resolves when that many datanodes are heard from, or after a while; answers how many are. */
-export async function awaitDatanodes(sockets: readonly string[], wanted: number): Promise<number> {
-  const client = sessionAt(sockets)
+export async function awaitDatanodes(
+  layout: HomeLayout,
+  sockets: readonly string[],
+  wanted: number,
+): Promise<number> {
+  const client = sessionAt(layout, sockets)
   try {
     const deadline = performance.now() + REGISTRATION_MS
     for (;;) {
@@ -64,7 +70,7 @@ export async function awaitDatanodes(sockets: readonly string[], wanted: number)
 }
 
 /** A session with the namenode, or with whichever of several leads. */
-function sessionAt(sockets: readonly string[]): RpcClient {
+export function sessionAt(layout: HomeLayout, sockets: readonly string[]): RpcClient {
   const [first, ...others] = sockets.map((path, index) => ({ address: { path }, member: index + 1 }))
-  return new RpcClient({ ...(first as Seed), others })
+  return new RpcClient({ ...(first as Seed), others, proofFor: takesTls => homeProof(layout.home, takesTls) })
 }

@@ -1,4 +1,6 @@
 /** What `up` starts and with which words: the namenode or the members of a group, datanodes, mounts. */
+
+import { isRemoved, memberIds } from '../home/group.ts'
 import type { HomeLayout } from '../home/layout.ts'
 import type { RolePorts } from '../home/ports.ts'
 import type { ReadyMessage } from './role-message.ts'
@@ -54,17 +56,18 @@ function loneNamenode(options: SpecOptions, ports: Ports): RoleSpec {
 }
 
 function memberSpec(options: SpecOptions, ports: Ports, number: number, socket: string): RoleSpec {
-  const { layout, sockets } = options
+  const { layout } = options
   const role = memberRole(number)
   const portOf = (member: number): number => ports.get(memberRole(member))?.port as number
-  const members = sockets.flatMap((_, index) => {
-    return ['--member', `${index + 1}=${LOOPBACK}:${portOf(index + 1)}`]
-  })
+  const members = (): string[] =>
+    memberIds(layout).flatMap((id, index) => ['--member', `${id}=${LOOPBACK}:${portOf(index + 1)}`])
   return {
     role,
     logFile: layout.logFile(role),
+    isRetired: () => isRemoved(layout.memberFolder(number)),
+    identity: () => memberIds(layout)[number - 1],
     argv: before => [
-      ...['namenode', '--data-dir', layout.memberFolder(number), '--socket', socket, ...members],
+      ...['namenode', '--data-dir', layout.memberFolder(number), '--socket', socket, ...members()],
       ...namenodeWords(options, {
         port: portOf(number),
         metricsPort: (before ?? ports.get(role))?.metricsPort ?? 0,

@@ -23,6 +23,8 @@ export interface RoleOptions {
   readonly dataFolder: string
   /** Where its files lie, told to people when it runs alone. */
   readonly facts: readonly string[]
+  /** Resolves when the role has no more reason to run. */
+  readonly over?: Promise<void>
   start(): Promise<RunningRole>
 }
 
@@ -34,7 +36,7 @@ const STOP_MS = 4_000
 
 /** Resolves to the exit code when the role has ended. */
 export async function runRole(options: RoleOptions): Promise<number> {
-  const stopping = stopRequest()
+  const stopping = Promise.race([stopRequest(), ...(options.over === undefined ? [] : [options.over])])
   void stopping.then(() => breakOffLater(options.role))
   try {
     makeDataFolder(options.dataFolder)

@@ -14,6 +14,10 @@ export interface RoleSpec {
   argv(before: ReadyMessage | undefined): readonly string[]
   /** From now on `argv` asks for free ports instead of those of an earlier `up`; false: it did so before. */
   forgetPorts?(): boolean
+  /** It was removed from its group, and is not started any more. */
+  isRetired?(): boolean
+  /** Its number in its group. One that was given up is started again when it has a new one. */
+  identity?(): number | undefined
 }
 
 export interface RoleEvents {
@@ -32,6 +36,8 @@ const PAUSE_MS_MAX = 10_000
 const SOUND_MS = 30_000
 /** Failures at the start, in a row, before giving up. The first start of all has one try. */
 const START_FAILURES_MAX = 5
+/** How often it is looked whether a member that was given up has been replaced, in milliseconds. */
+const REPLACED_POLL_MS = 500
 
 export class SupervisedRole {
   readonly spec: RoleSpec
@@ -41,6 +47,8 @@ export class SupervisedRole {
   #pauseMs = PAUSE_MS_MIN
   #startFailures = 0
   #stopping = false
+  /** What it was last started as. */
+  #identity: number | undefined
   /** Addresses of the last run that became ready. */
   address: ReadyMessage | undefined
 
@@ -59,6 +67,7 @@ export class SupervisedRole {
    */
   async start(): Promise<string | undefined> {
     const failure = await this.#startOnce()
+    if (failure !== undefined) this.#awaitReplacement()
     if (failure === undefined || this.#stopping || this.spec.forgetPorts?.() !== true) return failure
     return this.#startOnce()
   }
@@ -91,6 +100,7 @@ export class SupervisedRole {
   }
 
   #run(): RoleProcess {
+    this.#identity = this.spec.identity?.()
     this.#process = new RoleProcess(this.spec.argv(this.address), this.spec.logFile)
     return this.#process
   }
@@ -108,7 +118,15 @@ export class SupervisedRole {
     })
   }
 
+  #awaitReplacement(): void {
+    if (this.#identity === undefined || this.#stopping) return
+    this.#startFailures = 0
+    if (this.spec.identity?.() !== this.#identity) return void this.#restart()
+    this.#timer = setTimeout(() => this.#awaitReplacement(), REPLACED_POLL_MS)
+  }
+
   #restartLater(what: string): void {
+    if (this.spec.isRetired?.()) return this.#events.onNotice(`the ${this.spec.role} has left its group`)
     const pauseMs = this.#pauseMs
     this.#pauseMs = Math.min(pauseMs * 2, PAUSE_MS_MAX)
     const log = `its log is ${this.spec.logFile}`
@@ -128,8 +146,8 @@ export class SupervisedRole {
     if (this.#stopping) return
     const what = `the ${this.spec.role} cannot start: ${end.sentence ?? end.how}`
     this.#startFailures += 1
-    if (this.#startFailures >= START_FAILURES_MAX)
-      this.#events.onGivenUp(`${what}; read ${this.spec.logFile}`)
-    else this.#restartLater(what)
+    if (this.#startFailures < START_FAILURES_MAX) return this.#restartLater(what)
+    this.#events.onGivenUp(`${what}; read ${this.spec.logFile}`)
+    this.#awaitReplacement()
   }
 }

@@ -27,7 +27,8 @@ export class Supervisor {
     this.#events = events
     // The others of a group go on without a member that is lost.
     const onGivenUp = namenodes.length > 1 ? events.onNotice : events.onGivenUp
-    this.#namenodes = namenodes.map(spec => new SupervisedRole(spec, { ...events, onGivenUp }))
+    const wanted = namenodes.filter(spec => spec.isRetired?.() !== true)
+    this.#namenodes = wanted.map(spec => new SupervisedRole(spec, { ...events, onGivenUp }))
   }
 
   get roles(): readonly SupervisedRole[] {
@@ -40,6 +41,7 @@ export class Supervisor {
    * start.
    */
   async start(datanodes: () => readonly RoleSpec[]): Promise<string | undefined> {
+    if (this.#namenodes.length === 0) return 'all namenodes of this home were removed from their group'
     const failures = await this.#startAll(this.#namenodes)
     const isEnough = failures.length * 2 < this.#namenodes.length
     if (!isEnough || this.#stopping) return failures[0]

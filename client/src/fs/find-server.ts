@@ -31,7 +31,7 @@ export async function connectSession(options: ConnectOptions): Promise<RpcClient
   const home = options.home ?? process.env.HOPBINE_HOME ?? join(homedir(), '.hopbine')
   const doors = await doorsOf(home, options.token)
   for (const door of doors) {
-    const client = await openDoor(options, door).catch((error: unknown) => {
+    const client = await openDoor({ ...options, home }, door).catch((error: unknown) => {
       if (isFsError(error, 'UNAVAILABLE') || isFsError(error, 'TIMED_OUT')) return undefined
       throw error
     })
@@ -85,10 +85,14 @@ async function openDoor(options: ConnectOptions, door: Door): Promise<RpcClient>
 }
 
 function rpcOptions(options: ConnectOptions, [first, ...others]: Door): RpcClientOptions {
-  const { user, groups, retryMs } = options
+  const { user, groups, retryMs, home } = options
+  // Members that joined later have no socket here. Loaded late: few sessions ever need it.
+  const proofFor = async (takesTls: boolean) =>
+    (await import('@hopbine/common/pki/home-proof.ts')).homeProof(home ?? '', takesTls)
   return {
     ...first,
     others,
+    ...(home !== undefined && 'path' in first.address ? { proofFor } : {}),
     ...(user === undefined ? {} : { actAs: { user, groups: groups ?? [user] } }),
     ...(retryMs === undefined ? {} : { retryMs }),
   }

@@ -32,6 +32,8 @@ export interface RpcClientOptions {
    * shows to its first server on TCP; with Unix sockets alone it stays with those.
    */
   readonly proofFor?: ((takesTls: boolean) => Promise<Proof>) | undefined
+  /** Members that an earlier session was told of; tried until a server says who belongs to the group now. */
+  readonly remembered?: ServerGroup['members']
   /** Called whenever a server has said who belongs to its group. */
   readonly onGroup?: (group: ServerGroup) => void
   readonly actAs?: Speaker
@@ -113,6 +115,7 @@ export class RpcClient implements RpcCaller {
       [member === undefined ? first : { ...first, member }, ...others],
       mayLearn,
     )
+    this.#choice.recall(options.remembered ?? [])
   }
 
   /** What the server said at the last hello; connects if needed. */

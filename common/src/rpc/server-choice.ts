@@ -81,6 +81,12 @@ export class ServerChoice {
     this.#seeds = [...new Set([...this.#given, ...seeds])]
   }
 
+  /** Adds members that may still be there. */
+  recall(members: ServerGroup['members']): void {
+    const seeds = members.flatMap(({ id, host, port }) => this.#seedOf(id, host, port) ?? [])
+    this.#seeds = [...new Set([...this.#seeds, ...seeds])]
+  }
+
   /** It could not be reached, or broke off. */
   failed(seed: Seed, nowMs: number): void {
     this.#failedMs.set(seed, nowMs)

@@ -13,6 +13,7 @@ import type { BlockName } from '../store/layout.ts'
 import { Scrubber } from '../store/scrubber.ts'
 import { reserveFor } from '../store/space.ts'
 import { BlockServer } from './block-server.ts'
+import { KnownNamenodes } from './known-namenodes.ts'
 import { type DatanodeCounters, makeCounters, serveMetrics } from './metrics.ts'
 import { NamenodeLink, type NamenodeSeeds } from './namenode-link.ts'
 import { openNodeCertificate, overTls } from './node-certificate.ts'
@@ -179,6 +180,7 @@ async function startLink(
   stops.push(() => certificate.stop())
   const link: NamenodeLink = new NamenodeLink({
     namenode: overTls(config.namenode, certificate.tls),
+    known: new KnownNamenodes(config.dataDir, service.report),
     heartbeatMs: config.heartbeatMs,
     rack: config.rack,
     stamp,

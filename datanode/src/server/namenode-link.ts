@@ -12,6 +12,7 @@ import type { Seed } from '@hopbine/common/rpc/server-choice.ts'
 import type { Rewriter } from '../rewrite/rewriter.ts'
 import type { FolderStamp } from '../store/folder-stamp.ts'
 import { EpochWatch } from './epoch-watch.ts'
+import type { KnownNamenodes } from './known-namenodes.ts'
 import type { BlockService } from './service.ts'
 import type { Tombstones } from './tombstones.ts'
 
@@ -25,6 +26,7 @@ export interface NamenodeSeeds {
 
 export interface NamenodeLinkOptions {
   readonly namenode: NamenodeSeeds
+  readonly known: KnownNamenodes
   readonly heartbeatMs: number
   readonly rack: string
   readonly stamp: FolderStamp
@@ -45,7 +47,6 @@ const SOON_MS = 50
 export class NamenodeLink {
   readonly client: RpcClient
   readonly #epochs: EpochWatch
-  readonly #retryMs: number
   readonly #options: NamenodeLinkOptions
   #address = { host: '', port: 0 }
   #timer: NodeJS.Timeout | undefined
@@ -59,11 +60,12 @@ export class NamenodeLink {
   constructor(options: NamenodeLinkOptions) {
     this.#options = options
     const { address, token, member, others = [] } = options.namenode
-    this.#retryMs = others.length === 0 ? 0 : LEADER_MS
     this.client = new RpcClient({
       address,
       others,
-      retryMs: this.#retryMs,
+      retryMs: others.length === 0 ? 0 : LEADER_MS,
+      remembered: options.known.members,
+      onGroup: group => options.known.note(group),
       onLost: () => this.#beatSoon(),
       ...(token === undefined ? {} : { token }),
       ...(member === undefined ? {} : { member }),
@@ -154,6 +156,10 @@ export class NamenodeLink {
     this.#epochs.resume()
     tombstones.receive(answer.tombstones)
     rewriter.receive(answer.rewrites)
+  }
+
+  get #retryMs(): number {
+    return this.client.seeds.length === 1 ? 0 : LEADER_MS
   }
 
   get #callOptions(): { retryMs: number; signal: AbortSignal } {

@@ -10,9 +10,9 @@ export interface FolderLock {
   release(): void
 }
 
-/** Throws BUSY when another process has the folder. */
-export function lockFolder(folder: string): FolderLock {
-  const db = new Database(join(folder, 'lock'), { timeout: 0 })
+/** Throws BUSY when another process has the folder for longer than `waitMs`. */
+export function lockFolder(folder: string, waitMs = 0): FolderLock {
+  const db = new Database(join(folder, 'lock'), { timeout: waitMs })
   try {
     db.exec('BEGIN EXCLUSIVE')
   } catch (error) {

@@ -4,16 +4,17 @@
  * a member that lost its state cannot come back as one that never voted.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { writeWhole } from '@hopbine/common/pki/pki-folder.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import type { Member } from '../cluster/members.ts'
+import { syncPath } from '../log/sync-path.ts'
 import type { MemberId } from '../raft/messages.ts'
 import type { FirstState } from '../store/database.ts'
 
-export const MEMBER_FILE = 'member.json'
+const MEMBER_FILE = 'member.json'
 
 export interface Membership {
   readonly self: MemberId
@@ -99,4 +100,27 @@ export function noteBegun(dataDir: string, { first, isNew, ...lasting }: Members
 export function writeMembership(dataDir: string, membership: Membership): void {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 })
   writeWhole(join(dataDir, MEMBER_FILE), `${JSON.stringify(membership, undefined, 2)}\n`)
+}
+
+/**
+ * Empties a namenode's folder, whose lock the caller holds. State and identity go together to
+ * `shard-0.LABEL`, which is returned; undefined if there was no state.
+ */
+export function setAside(dataDir: string, label: string): string | undefined {
+  const [shard, identity] = [join(dataDir, 'shard-0'), join(dataDir, MEMBER_FILE)]
+  const hasState = existsSync(shard) && readdirSync(shard).length > 0
+  const former = hasState ? freeName(`${shard}.${label}`) : undefined
+  if (former !== undefined) renameSync(shard, former)
+  if (former !== undefined && existsSync(identity)) renameSync(identity, join(former, MEMBER_FILE))
+  rmSync(identity, { force: true })
+  syncPath(dataDir)
+  return former
+}
+
+/** The name itself, or with the first number that nothing has. */
+function freeName(path: string): string {
+  for (let number = 1; ; number++) {
+    const name = number === 1 ? path : `${path}-${number}`
+    if (!existsSync(name)) return name
+  }
 }

@@ -3,13 +3,16 @@
  * and log indexes go on far behind those of the backup, so that nothing handed out since is ever handed out
  * again.
  */
-import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import Database from 'better-sqlite3'
 import { syncPath } from '../log/sync-path.ts'
 import { SCHEMA_VERSION } from '../store/schema.ts'
+import { FOUNDER_KEY, ROSTER_SCHEMA, Roster } from '../store/tables/roster.ts'
 import { lockFolder } from './folder-lock.ts'
+import { readMembership, setAside, writeMembership } from './membership.ts'
 
 /** How far ids and indexes jump: more than any cluster draws between two backups. */
 const GAP = 2 ** 32
@@ -21,42 +24,70 @@ export interface Restored {
   readonly directories: number
   /** Where the former state lies now; undefined if there was none. */
   readonly former: string | undefined
+  /** The new numbers of a group's members, in the order of their folders. */
+  readonly members: readonly number[]
 }
 
-/** Throws INVALID_ARGUMENT for a file that is no sound backup, BUSY while a namenode runs on the folder. */
-export function restoreBackup(dataDir: string, file: string): Restored {
-  mkdirSync(dataDir, { recursive: true })
-  const lock = lockFolder(dataDir)
-  try {
-    const fresh = join(dataDir, 'shard-0.restoring')
-    rmSync(fresh, { recursive: true, force: true })
-    mkdirSync(fresh)
-    const path = join(fresh, 'store.db')
-    copyFileSync(file, path)
-    const facts = adopt(path, file)
-    syncPath(path)
-    syncPath(fresh)
-    const target = join(dataDir, 'shard-0')
-    const former = existsSync(target) ? freeName(`${target}.before-${facts.index}`) : undefined
-    if (former !== undefined) renameSync(target, former)
-    renameSync(fresh, target)
-    syncPath(dataDir)
-    return { ...facts, former }
-  } finally {
-    lock.release()
+/** The group that a backup is restored onto. */
+export interface RestoredGroup {
+  /** Folders of the other members: they are emptied, and fetch the state from the first at their start. */
+  readonly others: readonly string[]
+  /** The highest number that one of the members had. */
+  readonly idMax: number
+}
+
+/** Throws INVALID_ARGUMENT for a file that is no sound backup, BUSY while a namenode runs on a folder. */
+export function restoreBackup(dataDir: string, file: string, group?: RestoredGroup): Restored {
+  const folders = [dataDir, ...(group?.others ?? [])]
+  using locks = new DisposableStack()
+  for (const folder of folders) {
+    mkdirSync(folder, { recursive: true })
+    locks.defer(lockFolder(folder).release)
   }
+  const fresh = join(dataDir, 'shard-0.restoring')
+  rmSync(fresh, { recursive: true, force: true })
+  mkdirSync(fresh)
+  const path = join(fresh, 'store.db')
+  copyFileSync(file, path)
+  const facts = adopt(path, file)
+  const idMax = group?.idMax ?? readMembership(dataDir)?.self ?? 0
+  const members = renewRoster(path, idMax, group === undefined ? 0 : folders.length)
+  syncPath(path)
+  syncPath(fresh)
+  const [former] = folders.map(folder => setAside(folder, `before-${facts.index}`))
+  for (const [at, self] of members.entries()) {
+    writeMembership(
+      folders[at] as string,
+      at === 0 ? { self, voters: [self] } : { self, voters: [], isNew: true },
+    )
+  }
+  renameSync(fresh, join(dataDir, 'shard-0'))
+  syncPath(dataDir)
+  return { ...facts, former, members }
 }
 
-/** The name itself, or with the first number that nothing has. */
-function freeName(path: string): string {
-  for (let number = 1; ; number++) {
-    const name = number === 1 ? path : `${path}-${number}`
-    if (!existsSync(name)) return name
+/**
+ * All members of before are removed and the new ones get new numbers, so that a namenode which survived
+ * somewhere with the old log is not listened to. They say where they listen when they start.
+ */
+function renewRoster(path: string, idMax: number, count: number): number[] {
+  const db = new Database(path)
+  try {
+    db.exec(`${ROSTER_SCHEMA} DELETE FROM configuration; UPDATE namenode SET part = 'removed'`)
+    const roster = new Roster(db)
+    const blank = { host: '', port: 0, replaces: 0, key: FOUNDER_KEY }
+    if (idMax >= roster.nextId) roster.put({ ...blank, id: idMax, part: 'removed' })
+    const ids = Array.from({ length: count }, (_, at) => roster.nextId + at)
+    for (const id of ids) roster.put({ ...blank, id, part: 'voter' })
+    roster.raiseVersion(PROTOCOL_VERSION)
+    return ids
+  } finally {
+    db.close()
   }
 }
 
 /** Checks the copy and moves its counters on. */
-function adopt(path: string, file: string): Omit<Restored, 'former'> {
+function adopt(path: string, file: string): Omit<Restored, 'former' | 'members'> {
   const refuse = (why: string): FsError =>
     new FsError('INVALID_ARGUMENT', `${file} cannot be restored: ${why}`)
   const db = openCopy(path, refuse)
