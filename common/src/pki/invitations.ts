@@ -17,7 +17,7 @@ import type { NodeRole } from './peer-name.ts'
 import { fingerprintOf } from './pem.ts'
 import { type PkiFolder, readIfThere, syncFolder, writeSynced, writeWhole } from './pki-folder.ts'
 import type { Signer } from './signer.ts'
-import { digestOf, SECRET_BYTES, tokenText } from './token.ts'
+import { digestOf, drawSecret, tokenText } from './token.ts'
 
 export interface Invitation {
   readonly role: NodeRole
@@ -47,7 +47,7 @@ const REMEMBERED_MS = 7 * 24 * 3600 * 1000
 export function invite(folder: PkiFolder, signer: Signer, invitation: Invitation): string {
   mkdirSync(folder.invitationsFolder, { recursive: true, mode: 0o700 })
   forgetOld(folder)
-  const secret = randomBytes(SECRET_BYTES)
+  const secret = drawSecret()
   writeWhole(invitationFile(folder, secret), `${JSON.stringify(invitation)}\n`)
   return tokenText({ secret, fingerprint: fingerprintOf(new X509Certificate(signer.roots)) })
 }

@@ -3,7 +3,7 @@
  * fingerprint of the root, by which whoever joins knows that it speaks to the right cluster before it says
  * anything.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { FsError } from '../base/errors.ts'
 
 export interface Token {
@@ -14,6 +14,12 @@ export interface Token {
 
 export const SECRET_BYTES = 16
 const FINGERPRINT_BYTES = 32
+
+/** Never one whose token begins with a dash: a command line would take that for an option. */
+export function drawSecret(): Buffer {
+  const secret = randomBytes(SECRET_BYTES)
+  return secret.toString('base64url').startsWith('-') ? drawSecret() : secret
+}
 
 /** 64 characters that need no quotes anywhere. */
 export function tokenText({ secret, fingerprint }: Token): string {
