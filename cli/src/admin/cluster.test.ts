@@ -3,9 +3,9 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import t from 'tap'
 import { layoutOf } from '../home/layout.ts'
-import { freePorts } from '../home/ports.ts'
 import { Installation, Running, until } from '../testing/installation.ts'
 import { healthOf } from './group-health.ts'
 import { askMembers } from './group-members.ts'
@@ -29,34 +29,41 @@ function untilSound({ home }: Installation, ids: string): Promise<void> {
   return until(`members ${ids} are sound`, isSound, WAIT_MS)
 }
 
-t.test('a single namenode grows: a machine joins with a token, leads, and stops when it is removed', async t => {
-  const [first, other] = [new Installation(), new Installation()]
-  let newcomer: Running | undefined
-  t.teardown(async () => {
-    newcomer?.child.kill('SIGKILL')
-    await newcomer?.ended
-    await Promise.all([first.remove(), other.remove()])
-  })
-  await done(first, 'admin', 'init')
-  await first.up()
-  // No connection of another test takes a port of this address meanwhile.
-  const host = '127.0.0.2'
-  const [port] = await freePorts(host, 1)
-  const printed = await done(first, 'admin', 'cluster', 'add', `${host}:${port}`)
-  const words = / (namenode --join.*)/.exec(printed)?.[1]?.replace(' DIR/', ` ${other.home}/`).split(' ') ?? []
-  t.match(await first.run('admin', 'cluster', 'status'), { code: 1, out: /Member 2 has not joined yet/ })
-  newcomer = new Running([...words, '--metrics-port', '0'])
-  await untilSound(first, '1 2')
-  await done(other, 'admin', 'cluster', 'transfer', '2')
-  const input = 'x'.repeat(200_000)
-  t.match(await first.fsWith({ input }, '-put', '-', '/tmp/blocks'), { code: 0 }, 'client and datanode found it')
-  t.match(readFileSync(join(first.home, 'datanode-1', 'namenodes'), 'utf8'), `2 ${host} ${port}\n`)
-  t.match(await done(first, 'admin', 'cluster', 'remove', '2'), /has left/)
-  t.equal((await newcomer.ended).code, 0)
-  t.equal(await done(first, 'fs', '-cat', '/tmp/blocks'), input)
-  t.match(await first.run('admin', 'cluster', 'remove', '1'), { code: 1, err: /last voter/ })
-  t.match(await first.run('admin', 'cluster', 'add', 'nowhere'), { code: 2, err: /no HOST:PORT/ })
-})
+t.test(
+  'a single namenode grows: a machine joins with a token, leads, and stops when it is removed',
+  async t => {
+    const [first, other] = [new Installation(), new Installation()]
+    let newcomer: Running | undefined
+    t.teardown(async () => {
+      newcomer?.child.kill('SIGKILL')
+      await newcomer?.ended
+      await Promise.all([first.remove(), other.remove()])
+    })
+    await done(first, 'admin', 'init')
+    await first.up()
+    const host = '127.0.0.2'
+    const [port] = await freePorts(1, host)
+    const printed = await done(first, 'admin', 'cluster', 'add', `${host}:${port}`)
+    const words =
+      / (namenode --join.*)/.exec(printed)?.[1]?.replace(' DIR/', ` ${other.home}/`).split(' ') ?? []
+    t.match(await first.run('admin', 'cluster', 'status'), { code: 1, out: /Member 2 has not joined yet/ })
+    newcomer = new Running([...words, '--metrics-port', '0'])
+    await untilSound(first, '1 2')
+    await done(other, 'admin', 'cluster', 'transfer', '2')
+    const input = 'x'.repeat(200_000)
+    t.match(
+      await first.fsWith({ input }, '-put', '-', '/tmp/blocks'),
+      { code: 0 },
+      'client and datanode found it',
+    )
+    t.match(readFileSync(join(first.home, 'datanode-1', 'namenodes'), 'utf8'), `2 ${host} ${port}\n`)
+    t.match(await done(first, 'admin', 'cluster', 'remove', '2'), /has left/)
+    t.equal((await newcomer.ended).code, 0)
+    t.equal(await done(first, 'fs', '-cat', '/tmp/blocks'), input)
+    t.match(await first.run('admin', 'cluster', 'remove', '1'), { code: 1, err: /last voter/ })
+    t.match(await first.run('admin', 'cluster', 'add', 'nowhere'), { code: 2, err: /no HOST:PORT/ })
+  },
+)
 
 t.test('a wiped member of `up` is replaced, and a backup is restored onto the group', async t => {
   const home = new Installation()

@@ -51,7 +51,7 @@ export async function add(
   if (!takesTls) words.push(`--token-file ${quoted(layout.tokenFile)}`)
   const sentences = [
     `Member ${id} is awaited. Start it with an empty folder${token ? ', within the hour' : ''}:`,
-    `  ${ownCommand()} namenode --join=${join} ${words.join(' ')}`,
+    `  ${ownCommand()} namenode --join ${join} ${words.join(' ')}`,
   ]
   if (takesTls && token === undefined) {
     sentences.push(

@@ -1,9 +1,9 @@
 /** `hopbine namenode`: one namenode in the foreground. `hopbine up` starts it like this. */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import { CommandError } from '../exit.ts'
 import { layoutOf } from '../home/layout.ts'
-import { freePorts } from '../home/ports.ts'
 import { ensureToken, privateFolder } from '../home/secrets.ts'
 import { socketPath } from '../home/socket-path.ts'
 import { parseMember } from '../options/addresses.ts'
@@ -113,7 +113,7 @@ export const command = defineCommand({
         let { port } = values
         if (values.join !== undefined) {
           // The group is told the port before anybody listens there.
-          port ||= (await freePorts(values.host, 1))[0] as number
+          port ||= (await freePorts(1, values.host))[0] as number
           const own = { host: values['advertised-host'] ?? values.host, port }
           const { joinGroup } = await import('../admin/join-group.ts')
           const id = await joinGroup(values.join, {

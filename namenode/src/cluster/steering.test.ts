@@ -5,11 +5,29 @@ import { nextStep } from './steering.ts'
 
 /** Member 1 leads; `rows` say in what members 1, 2, … differ from a voter that has joined. */
 function stepOf(voters: number[], learners: number[], rows: Partial<ListedMember>[], away: number[] = []) {
-  const roster = rows.map((row, at): ListedMember => ({ id: at + 1, host: 'h', port: 1, part: 'voter', replaces: 0, key: 'k', ...row }))
-  return nextStep({ leader: 1, configuration: makeConfiguration(voters, learners), roster, isLevel: id => !away.includes(id) })
+  const roster = rows.map(
+    (row, at): ListedMember => ({
+      id: at + 1,
+      host: 'h',
+      port: 1,
+      part: 'voter',
+      replaces: 0,
+      key: 'k',
+      ...row,
+    }),
+  )
+  return nextStep({
+    leader: 1,
+    configuration: makeConfiguration(voters, learners),
+    roster,
+    isLevel: id => !away.includes(id),
+  })
 }
 
-const change = (voters: number[], learners: number[] = []) => ({ kind: 'change', change: { voters, learners } })
+const change = (voters: number[], learners: number[] = []) => ({
+  kind: 'change',
+  change: { voters, learners },
+})
 
 t.test('a successor learns first, and then takes the vote of a dead member in one change', async t => {
   t.equal(stepOf([1, 2, 3], [], [{}, {}, {}, { replaces: 3, key: '' }], [3, 4]), undefined, 'only reserved')

@@ -19,7 +19,8 @@ t.test('a hundred groups share two connections, and their heartbeats arrive in o
     clusterId: 'c',
     authenticate: () => ({ user: 'u', groups: ['u'], superuser: true }),
     index: () => 0,
-    dispatch: (connection, header) => connection.respond(header, introduceMember.response, { version: 2, isRemoved: false }),
+    dispatch: (connection, header) =>
+      connection.respond(header, introduceMember.response, { version: 2, isRemoved: false }),
     told(_connection, { shard }, payload) {
       if (read.length === 0) queueMicrotask(() => reads.push(read.splice(0)))
       read.push([shard, tellMember.request.decode(payload).message.to])
@@ -31,13 +32,22 @@ t.test('a hundred groups share two connections, and their heartbeats arrive in o
   const port = await server.listenTcp(host, 0)
   const time = new TestClock()
   const logger = makeLogger('test', 'silent')
-  const transport = new Transport({ token: '', tls: undefined, clusterId: 'c', logger, timers: time.host.timers })
+  const transport = new Transport({
+    token: '',
+    tls: undefined,
+    clusterId: 'c',
+    logger,
+    timers: time.host.timers,
+  })
   t.teardown(() => transport.close())
   const gone = new Set<number>()
   for (const shard of SHARDS) {
     // The other namenode has another number in each group.
     const to = shard + 2
-    const given = [{ id: 1, host, port: 1 }, { id: to, host, port }]
+    const given = [
+      { id: 1, host, port: 1 },
+      { id: to, host, port },
+    ]
     transport.attach(shard, {
       members: new Members({ self: 1, voters: [1, to], given, seeds: [], roster: () => [] }),
       onTick: () => transport.send(shard, { type: 'heartbeat', from: 1, to, term: 1, commit: 0, round: 0 }),

@@ -33,7 +33,8 @@ async function fetchInto(group: ServedGroup, folder: string, how: 'whole' | 'bro
 t.test('a snapshot that was broken off', async t => {
   const group = await ServedGroup.start(t, 1, SMALL)
   const client = group.clientOverTcp()
-  for (let i = 0; i < FILES; i++) await client.call(create, { ...FILE, path: `/a/${i}`, inline: Buffer.alloc(60_000, i) })
+  for (let i = 0; i < FILES; i++)
+    await client.call(create, { ...FILE, path: `/a/${i}`, inline: Buffer.alloc(60_000, i) })
   await group.enrol(2)
   const brokenOff = async (folder: string): Promise<string> => {
     await t.rejects(fetchInto(group, folder, 'broken off'), { code: 'CANCELLED' })

@@ -13,8 +13,9 @@ import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import t, { type Test } from 'tap'
 import type { Member } from '../../cluster/members.ts'
+import { until } from '../../testing/until.ts'
 import { readMembership } from '../membership.ts'
-import { ServedGroup, until } from '../testing/served-group.ts'
+import { ServedGroup } from '../testing/served-group.ts'
 
 const SMALL = { logSegmentBytes: 1024 * 1024 }
 const NEWCOMER = { host: '127.0.0.1', port: 4, isObserver: false, replaces: 0 }

@@ -8,21 +8,13 @@ import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import { RpcClient, type RpcClientOptions } from '@hopbine/common/rpc/client.ts'
 import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import type { Member } from '../../cluster/members.ts'
+import { until, WAIT_MS } from '../../testing/until.ts'
 import { enrol } from '../group/joining.ts'
 import { drawFirstFacts, foundMember } from '../membership.ts'
 import { type Namenode, type NamenodeConfig, startNamenode } from '../namenode.ts'
 import { type Ending, OPERATOR_NAME, TOKEN } from './served-namenode.ts'
 
 const LEADER_MS = 20_000
-const WAIT_MS = 90_000
-
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`waited in vain until ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 50))
-  }
-}
 
 export class ServedGroup {
   readonly folder = mkdtempSync(join(tmpdir(), 'hopbine-group-'))
