@@ -1,7 +1,7 @@
 // test-timeout-seconds: 600
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,6 +10,8 @@ import { Installation, until } from '../testing/installation.ts'
 const MIB = 1024 * 1024
 /** Small beside what a namenode wants free, which it looks up every second or so only. */
 const FILE_BYTES = 10 * MIB
+/** Free room of a disk that is full also with two files less: a namenode wants a quarter of it. */
+const SURELY_FULL_BYTES = 100 * MIB - 2.5 * FILE_BYTES
 const REFUSED = /the disk of \S+ has \d+ bytes left, writes need \d+: free some space|every datanode is full/
 
 const disk = mkdtempSync(join(tmpdir(), 'hopbine-disk-'))
@@ -74,6 +76,9 @@ t.test('a disk that is full', { skip }, async t => {
     t.match(refused, REFUSED)
     t.equal(refused.trim().split('\n').length, 1)
     t.ok(count > 10, `${count} files fitted`)
+    // The blocks of the refused file go again, which must not make room.
+    const { bavail, bsize } = statfsSync(disk)
+    writeFileSync(join(disk, 'ballast'), Buffer.alloc(Math.max(0, bavail * bsize - SURELY_FULL_BYTES)))
     await until('the namenode has seen it', isReadOnly)
     t.match((await installation.run('doctor')).out, /FAIL {2}writes: are refused: the disk of/)
     for (const line of ['-mkdir /folder', '-touchz /empty', '-mv /0 /moved']) {

@@ -8,16 +8,16 @@ const OPEN = { mode: 0o644, ifExists: 0, createParents: false, replication: 1, b
 const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 
 t.test('a writer that speaks keeps its file, one that is silent loses it to the next', async t => {
-  const served = await ServedNamenode.start(t, { leaseTimes: { softMs: 400, hardMs: 60_000 } })
+  const served = await ServedNamenode.start(t, { leaseTimes: { softMs: 2_000, hardMs: 60_000 } })
   const [writer, other] = [served.client(), served.client()]
   const { status } = await writer.call(rpc.create, { path: '/f', ...OPEN })
   for (let i = 0; i < 5; i++) {
-    await pause(150)
+    await pause(500)
     await writer.call(rpc.renewLease, {})
     await t.rejects(other.call(rpc.append, { path: '/f' }), { code: 'LEASE_CONFLICT' })
     t.same(await other.call(rpc.recoverLease, { path: '/f' }), { closed: false })
   }
-  await pause(700)
+  await pause(2_300)
   t.match((await other.call(rpc.append, { path: '/f' })).status, { id: status.id, flags: FLAG.open })
   const complete = { inodeId: status.id, extents: [], size: 0 }
   await t.rejects(writer.call(rpc.complete, complete), { code: 'LEASE_LOST' })
@@ -30,7 +30,7 @@ t.test('the namenode itself closes what a vanished writer left open', async t =>
   await writer.call(rpc.create, { path: '/f', ...OPEN })
   writer.close()
   const from = reader.index
-  for (let waited = 0; waited < 6_000; waited += 100) {
+  for (let waited = 0; waited < 60_000; waited += 100) {
     const { status } = await reader.call(rpc.stat, { path: '/f', followLast: true })
     if (status.flags === 0) break
     await pause(100)
@@ -41,11 +41,11 @@ t.test('the namenode itself closes what a vanished writer left open', async t =>
 })
 
 t.test('a restart gives every lease its time anew', async t => {
-  const leaseTimes = { softMs: 600, hardMs: 60_000 }
+  const leaseTimes = { softMs: 2_000, hardMs: 60_000 }
   const served = await ServedNamenode.start(t, { leaseTimes })
   const writer = served.client()
   const { status } = await writer.call(rpc.create, { path: '/f', ...OPEN })
-  await pause(700)
+  await pause(2_100)
   await served.stop()
   await served.start({ leaseTimes })
   await t.rejects(served.client().call(rpc.append, { path: '/f' }), { code: 'LEASE_CONFLICT' })

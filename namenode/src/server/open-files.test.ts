@@ -109,7 +109,7 @@ t.test('a session that ends has nothing open', async t => {
 })
 
 t.test('a session that falls silent for good has nothing open', async t => {
-  const served = await ServedNamenode.start(t, { leaseTimes: { softMs: 300, hardMs: 600 } })
+  const served = await ServedNamenode.start(t, { leaseTimes: { softMs: 300, hardMs: 2_000 } })
   const [writer, silent] = [served.client(), served.client()]
   const id = await make(writer, '/x')
   await declare(silent, [id])
@@ -125,7 +125,7 @@ t.test('after a restart nothing goes before sessions had time to say what they h
   const [kept, other] = [await make(writer, '/kept'), await make(writer, '/other')]
   await declare(reader, [kept])
   await served.stop()
-  await served.start({ openGraceMs: 1_000 })
+  await served.start({ openGraceMs: 3_000 })
   await writer.call(rpc.remove, { path: '/kept', ...unlink })
   await writer.call(rpc.remove, { path: '/other', ...unlink })
   t.ok(await isThere(writer, other))

@@ -10,8 +10,8 @@ const NEW_FILE = { mode: 0o644, ifExists: 0, createParents: false, replication: 
 const QUICK = { ...DIRECTORY_LEASE_TIMES, termMs: 300, driftMs: 50, recallMs: 200 }
 
 /** A quota of 17 names with two directories below it, one of which is held; 2 names are set aside. */
-async function start(t: Test) {
-  const config = { directoryLeaseTimes: QUICK }
+async function start(t: Test, times = QUICK) {
+  const config = { directoryLeaseTimes: times }
   const served = await ServedNamenode.start(t, config)
   const holder = await LeaseHolder.open(served.client())
   const other = served.client()
@@ -29,7 +29,7 @@ async function start(t: Test) {
 }
 
 t.test('the last names come from a holder that gives them back with what it did', async t => {
-  const { holder, held, make } = await start(t)
+  const { holder, held, make } = await start(t, DIRECTORY_LEASE_TIMES)
   const request = { path: inodePath(held, 'own'), ...NEW_FILE, inline: Buffer.alloc(0) }
   holder.push(queued(rpc.create, request, { inodeId: holder.nextId() }))
   await make('last')
@@ -43,6 +43,7 @@ t.test('a holder that is silent loses them in time', async t => {
   holder.push(queued(rpc.remove, { path: inodePath(held, 'x'), recursive: false, only: 0 }))
   holder.isSilent = true
   const startMs = performance.now()
+  await holder.renew()
   await make('one')
   t.ok(performance.now() - startMs > QUICK.recallMs / 2)
   await make('two')

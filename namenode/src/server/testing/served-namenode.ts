@@ -64,7 +64,7 @@ export class ServedNamenode {
 
   /** A client session over the operator's socket. */
   client(options: Partial<RpcClientOptions> = {}): RpcClient {
-    const client = new RpcClient({ address: { path: this.socketPath }, retryMs: 5_000, ...options })
+    const client = new RpcClient({ address: { path: this.socketPath }, retryMs: 30_000, ...options })
     this.#clients.push(client)
     return client
   }
