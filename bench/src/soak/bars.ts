@@ -176,8 +176,8 @@ export const SOAK_RUNS: readonly SoakRun[] = [
   {
     name: 'mixed',
     workload: 'mixed',
-    args: ['--seconds', '3600', '--kills', '100'],
-    tenth: ['--seconds', '30', '--kills', '3'],
+    args: ['--seconds', '3600', '--kills', '100', '--server-kills', '20'],
+    tenth: ['--seconds', '30', '--kills', '3', '--server-kills', '2'],
     bars: [
       { ...noErrors, name: 'mixed load on a mount: no step fails' },
       { name: 'mixed load: closed files are there', metric: 'lost', atMost: 0, unit: 'files', always: true },

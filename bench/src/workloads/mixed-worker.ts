@@ -26,6 +26,8 @@ export class MixedWorker {
   readonly #files = new Map<string, Content>()
   /** What the step in hand may have changed. */
   #touched: string[] = []
+  /** What was changed since the last kill. */
+  readonly #recent = new Set<string>()
   #made = 0
   /** Whether the mount serves; while it does not, nobody works. */
   isServed = true
@@ -56,10 +58,14 @@ export class MixedWorker {
       try {
         await this.#step()
         this.operations += 1
+        for (const path of this.#touched) {
+          if (this.#files.has(path)) this.#recent.add(path)
+          else this.#recent.delete(path)
+        }
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException
         for (const path of this.#touched) this.#files.delete(path)
-        if (!AWAY_CODES.includes(code ?? '')) this.problems.push(message)
+        if (this.isServed || !AWAY_CODES.includes(code ?? '')) this.problems.push(message)
         // Whoever replaces the daemon says when it is there.
         else await sleep(AWAY_MS)
       }
@@ -69,6 +75,13 @@ export class MixedWorker {
   /** Every file that is known is there with its bytes. */
   async verify(): Promise<void> {
     for (const path of [...this.#files.keys()]) await this.#read(path)
+  }
+
+  /** After a kill: every known file is listed, and those that changed since the last have their bytes. */
+  async verifyRecent(): Promise<void> {
+    for (let folder = 0; folder < FOLDERS; folder++) await this.#list(`d${folder}`)
+    for (const path of this.#recent) await this.#read(path)
+    this.#recent.clear()
   }
 
   /** Removes everything, file by file. */
@@ -93,7 +106,7 @@ export class MixedWorker {
       case 6:
         return this.#unlink(this.#some())
       case 7:
-        return this.#list()
+        return this.#list(`d${below(FOLDERS)}`)
       case 8:
         return this.#tree()
       case 9:
@@ -150,8 +163,7 @@ export class MixedWorker {
     this.#files.delete(path)
   }
 
-  async #list(): Promise<void> {
-    const folder = `d${this.#random.below(FOLDERS)}`
+  async #list(folder: string): Promise<void> {
     const names = new Set(await fs.readdir(join(this.#top, folder)))
     for (const path of this.#files.keys()) {
       const [at, name = ''] = path.split('/')

@@ -15,12 +15,21 @@ import { type Bench, defineWorkload } from './workload.ts'
 const options = [
   { name: 'seconds', type: 'count', minimum: 2, default: 600, sentence: 'How long, in seconds.' },
   { name: 'kills', type: 'count', default: 10, sentence: 'Kills of the daemon, in the first two fifths.' },
+  {
+    name: 'server-kills',
+    type: 'count',
+    default: 0,
+    sentence: 'Then so many of the namenode, and of datanodes.',
+  },
   { name: 'workers', type: 'count', minimum: 1, default: 4, sentence: 'Programs at a time.' },
   { name: 'seed', type: 'count', default: 1, sentence: 'Of the steps, and of the moments of the kills.' },
 ] as const
 
 /** Share of the time in which the daemon is killed; the rest shows whether it grows. */
 const KILLS_SHARE = 0.4
+const DATANODES = 2
+/** Between two kills of servers, on average, in milliseconds. */
+const SERVER_LIFE_MS = 2_000
 /** Between two looks at the processes, in milliseconds. */
 const SAMPLE_MS = 1_000
 /** How long the kernel may take to forget what was removed, in milliseconds. */
@@ -35,7 +44,7 @@ export const workload = defineWorkload({
   name: 'mixed',
   sentence: 'Files of all sizes on one mount, with kills of its daemon: nothing lost, nothing grows.',
   options,
-  datanodes: () => 2,
+  datanodes: () => DATANODES,
   mustOwn: true,
   async measure(bench, values, repetition) {
     const mounted = await Mounted.start(bench.cluster.home.path)
@@ -50,6 +59,7 @@ export const workload = defineWorkload({
 interface Settings {
   readonly seconds: number
   readonly kills: number
+  readonly 'server-kills': number
   readonly workers: number
   readonly seed: number
 }
@@ -80,17 +90,23 @@ class MixedRun {
     const { seconds, kills } = this.#settings
     for (const worker of this.#workers) await worker.start()
     const works = this.#workers.map(worker => worker.work(() => this.#isOver))
-    const endMs = performance.now() + seconds * 1000
+    const startedMs = performance.now()
     try {
       await this.#killTimes(kills, seconds * 1000 * KILLS_SHARE)
+      await this.#killServers(this.#settings['server-kills'])
       this.#daemon.restart()
+      // Kills that took long leave the rest its time.
+      const endMs = Math.max(
+        startedMs + seconds * 1000,
+        performance.now() + seconds * 1000 * (1 - KILLS_SHARE),
+      )
       while (performance.now() < endMs) await this.#look()
     } finally {
       this.#isOver = true
       await Promise.all(works)
     }
     for (const worker of this.#workers) await worker.verify()
-    return this.#metrics(seconds)
+    return this.#metrics((performance.now() - startedMs) / 1000)
   }
 
   /** At moments drawn within so many milliseconds. */
@@ -100,9 +116,20 @@ class MixedRun {
       for (const worker of this.#workers) worker.isServed = false
       await this.#mounted.crash()
       await this.#mounted.mount()
-      for (const worker of this.#workers) {
-        await worker.verify()
-        worker.isServed = true
+      for (const worker of this.#workers) await worker.verifyRecent()
+      for (const worker of this.#workers) worker.isServed = true
+      if (kill % 10 === 9) this.#bench.note(`${kill + 1} kills of the daemon`)
+    }
+  }
+
+  /** The programs work on: none of their calls may fail. */
+  async #killServers(kills: number): Promise<void> {
+    const { cluster } = this.#bench
+    for (let kill = 0; kill < kills; kill++) {
+      for (const role of ['namenode', `datanode-${1 + (kill % DATANODES)}`]) {
+        await sleep(SERVER_LIFE_MS * (0.5 + this.#random.fraction()))
+        await cluster.end(role, 'SIGKILL')
+        await cluster.startAgain(role)
       }
     }
   }
