@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-const LAUNCHER = fileURLToPath(new URL('../../../scripts/hopbine', import.meta.url))
+export const LAUNCHER = fileURLToPath(new URL('../../../scripts/hopbine', import.meta.url))
 /** How long a mount may take to come or go on a machine that is busy with other things, in milliseconds. */
 const CHANGE_MS = 90_000
 

@@ -1,4 +1,5 @@
 /** `hopbine mount`: makes a directory of Hopbine a directory of this machine, until it is unmounted. */
+import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { EXIT, UsageError } from '../exit.ts'
@@ -28,6 +29,20 @@ const options = [
     name: 'sync',
     type: 'flag',
     sentence: 'Answer no change before the namenode has it on disk: no directory leases.',
+  },
+  {
+    name: 'passwd-file',
+    type: 'text',
+    value: 'FILE',
+    defaultNote: '/etc/passwd',
+    sentence: 'Which user of Hopbine each uid is, in lines NAME::UID.',
+  },
+  {
+    name: 'group-file',
+    type: 'text',
+    value: 'FILE',
+    defaultNote: '/etc/group',
+    sentence: 'Which group of Hopbine each gid is, in lines NAME::GID.',
   },
   { name: 'suid', type: 'flag', sentence: 'Let set-uid and set-gid bits of programs take effect.' },
   { name: 'dev', type: 'flag', sentence: 'Let device files take effect.' },
@@ -81,9 +96,16 @@ export const command = defineCommand({
     const path = positionals.length === 2 ? (positionals[0] as string) : '/'
     if (!path.startsWith('/')) throw new UsageError(`PATH must be absolute, not ${JSON.stringify(path)}`)
     const layout = layoutOf(homeOf(values.home))
+    const [passwdFile, groupFile] = [values['passwd-file'], values['group-file']].map(tableAt)
     if (values.detach) {
       const { startDetached } = await import('../mount/detach.ts')
-      const args = [...wordsOf(values, layout.home), path, directory]
+      // The daemon has another working directory.
+      const paths = {
+        'passwd-file': passwdFile,
+        'group-file': groupFile,
+        socket: values.socket.map(path => resolve(path)),
+      }
+      const args = [...wordsOf({ ...values, ...paths }, layout.home), path, directory]
       const state = await startDetached(layout, args)
       process.stderr.write(`${path} is mounted at ${state.directory} (process ${state.process.pid})\n`)
       return EXIT.ok
@@ -100,6 +122,8 @@ export const command = defineCommand({
         directory,
         readOnly: values['read-only'],
         allowOther: values['allow-other'],
+        passwdFile,
+        groupFile,
         suid: values.suid,
         devices: values.dev,
         timeoutMs: values.timeout * 1_000,
@@ -112,6 +136,12 @@ export const command = defineCommand({
     )
   },
 })
+
+function tableAt(path: string | undefined): string | undefined {
+  if (path === undefined) return undefined
+  if (statSync(path, { throwIfNoEntry: false })?.isFile()) return resolve(path)
+  throw new UsageError(`${path} is not a file: name one with lines NAME::NUMBER, like /etc/passwd`)
+}
 
 /** The options again as words, without `--detach`. */
 function wordsOf(values: Values<typeof options>, home: string): string[] {

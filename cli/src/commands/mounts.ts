@@ -1,10 +1,15 @@
 /** `hopbine mounts`: the mounts of an installation on this machine, and what they have done. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../exit.ts'
 import { homeOf, layoutOf } from '../home/layout.ts'
 import { figuresOf, type MountState, runningMounts } from '../mount/mount-state.ts'
 import { defineCommand } from '../options/command.ts'
 import { homeOption, jsonOption } from '../options/common.ts'
 import { tableLines } from '../output/table.ts'
+
+/** Between two looks of `--watch`, in milliseconds. */
+const WATCH_MS = 1_000
+const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 
 interface OperationFigures {
   readonly count: number
@@ -26,23 +31,38 @@ export const command = defineCommand({
   options: [
     homeOption,
     { name: 'operations', type: 'flag', sentence: 'Also list each operation of the kernel.' },
+    { name: 'watch', type: 'flag', sentence: 'Go on until Ctrl-C, with the operations of each second.' },
     jsonOption,
   ],
   async run({ values }) {
-    const mounts = runningMounts(layoutOf(homeOf(values.home)))
-    const seen = await Promise.all(mounts.map(async mount => ({ mount, figures: await figuresOf(mount) })))
-    if (values.json) {
-      for (const row of seen)
-        process.stdout.write(`${JSON.stringify({ ...row.mount, figures: row.figures })}\n`)
-      return EXIT.ok
+    const layout = layoutOf(homeOf(values.home))
+    process.stdout.on('error', endQuietly)
+    for (let before: Seen[] = []; ; await sleep(WATCH_MS)) {
+      const mounts = runningMounts(layout)
+      const seen = await Promise.all(mounts.map(async mount => ({ mount, figures: await figuresOf(mount) })))
+      const lines = values.json
+        ? seen.map(({ mount, figures }) => JSON.stringify({ ...mount, figures }))
+        : [...overview(seen), ...(values.operations || values.watch ? details(seen, before) : [])]
+      const clear = values.watch && !values.json && process.stdout.isTTY ? CLEAR_SCREEN : ''
+      process.stdout.write(clear + lines.map(line => `${line}\n`).join(''))
+      if (!values.watch) return EXIT.ok
+      before = seen
     }
-    const lines = overview(seen)
-    if (values.operations)
-      lines.push(...seen.flatMap(row => ['', row.mount.directory, ...operations(row), ...leases(row)]))
-    process.stdout.write(lines.map(line => `${line}\n`).join(''))
-    return EXIT.ok
   },
 })
+
+/** Whoever read the output has had enough. */
+function endQuietly(error: NodeJS.ErrnoException): void {
+  if (error.code !== 'EPIPE') throw error
+  process.exit(EXIT.ok)
+}
+
+function details(seen: readonly Seen[], before: readonly Seen[]): string[] {
+  return seen.flatMap(row => {
+    const earlier = before.find(({ mount }) => mount.process.pid === row.mount.process.pid)
+    return ['', row.mount.directory, ...operations(row, earlier), ...leases(row)]
+  })
+}
 
 function overview(seen: readonly Seen[]): string[] {
   const rows = seen.map(({ mount, figures }) => [
@@ -58,8 +78,17 @@ function overview(seen: readonly Seen[]): string[] {
   return tableLines([head, ...rows], ['left', 'left', 'left', 'right', 'right', 'right', 'right'])
 }
 
-function operations({ figures }: Seen): string[] {
+/** What was done since an earlier look; the longest time is that of the mount's whole life. */
+function since(now: OperationFigures, earlier: OperationFigures | undefined): OperationFigures {
+  if (earlier === undefined) return now
+  const { count, errors, totalMs } = earlier
+  return { ...now, count: now.count - count, errors: now.errors - errors, totalMs: now.totalMs - totalMs }
+}
+
+function operations({ figures }: Seen, earlier: Seen | undefined): string[] {
   const rows = Object.entries(operationsOf(figures))
+    .map(([name, now]) => [name, since(now, operationsOf(earlier?.figures)[name])] as const)
+    .filter(([, { count }]) => count > 0)
     .sort(([, a], [, b]) => b.totalMs - a.totalMs)
     .map(([name, { count, errors, totalMs, maxMs }]) => [
       name,

@@ -15,6 +15,7 @@ import {
   type LocatedBlock,
   type FileStatus as WireStatus,
 } from '@hopbine/common/protocol/types.ts'
+import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import { clip, coalesce } from './extents.ts'
 import type { CallOptions } from './options.ts'
 import type { Session } from './session.ts'
@@ -70,6 +71,21 @@ export class FileMap {
     const map = new FileMap(session, answer.status)
     map.#take(answer, asked, askedAtMs, map.#epoch)
     return map
+  }
+
+  /** The same from the beginning where nobody has to be asked; else undefined. `caller` needs the right. */
+  static openNow(session: Session, caller: RpcCaller, path: string): FileMap | undefined {
+    const answer = caller.tryLocal?.(open, { path, offset: 0, length: WINDOW_BYTES })
+    if (answer === undefined) return undefined
+    const map = new FileMap(session, answer.status)
+    map.#take(answer, 0, performance.now(), map.#epoch)
+    return map
+  }
+
+  /** The whole content, where it came with the answer. */
+  get whole(): Buffer | undefined {
+    const inline = this.#windows[0]?.inline
+    return inline?.length === this.status.size ? inline : undefined
   }
 
   /** The map of a file whose attributes are known; nothing is asked before the first window. */

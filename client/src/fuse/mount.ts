@@ -53,6 +53,9 @@ export interface MountOptions {
   readonly cacheMs: number
   /** Reading moves the access times of files, as relatime(8) has it. */
   readonly accessTimes: boolean
+  /** Tables that give numbers of users and groups their names in Hopbine; default: those in /etc. */
+  readonly passwdFile?: string | undefined
+  readonly groupFile?: string | undefined
   readonly reader: ReaderKind | 'best'
   /** Where operations are written down that were answered under directory leases; absent: without leases. */
   readonly journal: { readonly path: string; readonly owner: string } | undefined
@@ -230,7 +233,10 @@ async function connectContext(options: MountOptions): Promise<MountContext> {
       openInodes,
       locks: new MountLocks({ rpc, nodes, logger }),
       handles: new HandleTable(),
-      identity: who.person === undefined ? new Identity() : new SoleOwner(options.ownerUid ?? 0),
+      identity:
+        who.person === undefined
+          ? new Identity(options.passwdFile, options.groupFile)
+          : new SoleOwner(options.ownerUid ?? 0),
       cache: new KernelCache(Math.min(options.cacheMs, CACHE_MS)),
       accessTimes: new AccessTimes(client, options.readOnly || !options.accessTimes),
       rootInode: status.id,

@@ -60,8 +60,8 @@ function elsewhereFor(inode: LocalInode): Detour {
   const [directory] = inode.places
   const isSmall = (inode.status.flags & FLAG.inline) !== 0
   if (directory === undefined || !isSmall || !mayBeReadAhead(inode)) return Detour.forward
-  directory.contentMisses += 1
-  return directory.contentMisses > 1 ? Detour.content(inode.id) : Detour.forward
+  directory.firstMissed ??= inode.id
+  return directory.firstMissed === inode.id ? Detour.forward : Detour.content(inode.id)
 }
 
 /** Takes the write lease, which nobody else can have while the file's directories are leased. */

@@ -1,25 +1,26 @@
-/** Operations on open files: opening, reading, writing, saving and closing. */
+/** Operations on open files: making, opening and closing. */
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { access, create, IF_EXISTS, stat } from '@hopbine/common/protocol/metadata.ts'
 import { KIND, type FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
-import { EXECUTE, MODE_BITS, READ, SET_GID, SET_UID, WRITE } from '@hopbine/common/rules/permission.ts'
+import { EXECUTE, MODE_BITS, READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { FileMap } from '../../fs/file-map.ts'
 import { LeasedFile } from '../../fs/leased-file.ts'
-import { OPEN_FLAG, OPEN_KILL_PRIVILEGES, WRITE_FLAG } from '../protocol/constants.ts'
-import { type Entry, encodeCreate, encodeDataHeader, encodeOpen, encodeSize } from '../protocol/encode.ts'
+import { OPEN_FLAG, OPEN_KILL_PRIVILEGES } from '../protocol/constants.ts'
+import { type Entry, encodeCreate, encodeOpen } from '../protocol/encode.ts'
 import type { RequestHeader, RequestOf } from '../protocol/request.ts'
 import { PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
 import { now } from './attributes.ts'
+import { noteRead } from './content-operations.ts'
 import type { FileHandleRow } from './handle-table.ts'
 import type { Stamp } from './kernel-cache.ts'
 import { KernelPages } from './kernel-pages.ts'
 import type { MountContext } from './mount-context.ts'
 import { OpenFile } from './open-file.ts'
 import { versionOf } from './page-versions.ts'
-import { after, done, reply } from './reply.ts'
+import { after, done } from './reply.ts'
 
 /** Bits of open(2)'s flags in Linux's numbers. */
 const O_ACCESS_MODE = 3
@@ -32,11 +33,33 @@ const O_DIRECT = 0o40000
 /** The kernel's own: the file is opened to be executed. */
 const FOR_EXECUTION = 0o40
 
-const SET_IDS = SET_UID | SET_GID
-
-export function openFile(context: MountContext, request: RequestOf<'open'>): Promise<Reply> {
+export function openFile(context: MountContext, request: RequestOf<'open'>): Reply | Promise<Reply> {
   const inodeId = context.parts.nodes.inodeOf(request.header.nodeId)
-  return whileDeclared(context, inodeId, () => openDeclared(context, request))
+  return openHere(context, request) ?? whileDeclared(context, inodeId, () => openDeclared(context, request))
+}
+
+/** A small file of a leased directory is opened for reading at once; undefined: nothing has happened. */
+function openHere(context: MountContext, { header, body }: RequestOf<'open'>): Reply | undefined {
+  const { flags, openFlags } = body
+  const { session, cache, leases } = context.parts
+  const isPlain = (flags & (O_ACCESS_MODE | O_TRUNC | FOR_EXECUTION)) === O_RDONLY && openFlags === 0
+  if (leases === undefined || !isPlain) return undefined
+  const stamp = cache.stamp()
+  const map = FileMap.openNow(session, context.as(header), context.path(header.nodeId))
+  if (map === undefined) return undefined
+  context.refresh(map.status)
+  const row = takeHandle(context, map.status, flags)
+  row.file.useMap(map, stamp)
+  return openReply(context, header, row, cacheFlags(row.file, map.status, flags))
+}
+
+function openReply(context: MountContext, header: RequestHeader, row: FileHandleRow, caching: number): Reply {
+  const handle = addHandle(context, row, caching)
+  // Reads of pages that the kernel kept are not heard of: opening the file to read it stands for them.
+  const isReadFromPages = !row.isWritable && (caching & OPEN_FLAG.keepCache) !== 0
+  if (isReadFromPages && row.file.isAccessDue) noteRead(context, row.file)
+  const message = encodeOpen(header.unique, handle, caching | closingFlags(context, row))
+  return { parts: [message], undo: () => void dropHandle(context, handle) }
 }
 
 /** The namenode hears that an inode is going to be open before it is asked, so that it stays from then on. */
@@ -59,16 +82,11 @@ async function openDeclared(context: MountContext, { header, body }: RequestOf<'
   context.refresh(status)
   const row = takeHandle(context, status, flags)
   try {
-    if (map !== undefined && !row.file.hasWriter) row.file.useMap(map, stamp)
+    if (map !== undefined) row.file.useMap(map, stamp)
     if (body.openFlags & OPEN_KILL_PRIVILEGES) await withoutPrivileges(context, header, status)
     if (flags & O_TRUNC) await row.file.truncate(0, 'through-writer')
     const caching = (await isShared(row)) ? OPEN_FLAG.directIo : cacheFlags(row.file, status, flags)
-    const handle = addHandle(context, row, caching)
-    // Reads of pages that the kernel kept are not heard of: opening the file to read it stands for them.
-    const isReadFromPages = map !== undefined && (caching & OPEN_FLAG.keepCache) !== 0
-    if (isReadFromPages && row.file.isAccessDue) noteRead(context, row.file)
-    const message = encodeOpen(header.unique, handle, caching | closingFlags(context, row))
-    return { parts: [message], undo: () => void dropHandle(context, handle) }
+    return openReply(context, header, row, caching)
   } catch (error) {
     await letGo(context, row)
     throw error
@@ -199,77 +217,11 @@ function addHandle(context: MountContext, row: FileHandleRow, openFlags: number)
   return context.parts.handles.add(row)
 }
 
-export async function readFile(context: MountContext, { header, body }: RequestOf<'read'>): Promise<Reply> {
-  const { file } = context.parts.handles.file(body.handle)
-  const { buffers } = context.parts.session.blocks
-  file.pages.noteRead()
-  const memory = buffers.take(body.size)
-  // After a failure bytes may still be landing in the memory: it is left to the garbage collector then.
-  const length = await file.read(memory.subarray(0, body.size), body.offset)
-  if (file.isAccessDue) noteRead(context, file)
-  return {
-    parts: [encodeDataHeader(header.unique, length), memory.subarray(0, length)],
-    free: () => buffers.give(memory),
-  }
-}
-
-export function writeFile(context: MountContext, request: RequestOf<'write'>): Reply | Promise<Reply> {
-  const { header, body } = request
-  const { file, isAppending } = context.parts.handles.file(body.handle)
-  const isPlain = (body.writeFlags & WRITE_FLAG.killPrivileges) === 0 || (file.mode & SET_IDS) === 0
-  if (!isPlain || !context.writeMemory.hasRoom) return writeInTurn(context, request)
-  if (!file.writeNow(body.data, isAppending ? undefined : body.offset)) return writeInTurn(context, request)
-  file.isAccessDue = true
-  context.writeMemory.note(file)
-  return reply(encodeSize(header.unique, body.data.length))
-}
-
-async function writeInTurn(context: MountContext, { header, body }: RequestOf<'write'>): Promise<Reply> {
-  const { file, isAppending } = context.parts.handles.file(body.handle)
-  // The message's memory is used again as soon as this function waits.
-  const data = Buffer.from(body.data)
-  if (body.writeFlags & WRITE_FLAG.killPrivileges) {
-    const { mode, group } = file
-    file.mode = (await withoutPrivileges(context, header, { mode, group, kind: KIND.file }))?.mode ?? mode
-  }
-  file.isAccessDue = true
-  await context.writeMemory.room()
-  if (isAppending) await file.append(data)
-  else await file.write(data, body.offset)
-  context.writeMemory.note(file)
-  return reply(encodeSize(header.unique, data.length))
-}
-
-export function flushFile(
-  context: MountContext,
-  { header, body }: RequestOf<'flush'>,
-): Reply | Promise<Reply> {
-  const { file, isWritable } = context.parts.handles.file(body.handle)
-  const saved = file.flushNow(isWritable) ? undefined : file.flush(isWritable)
-  return after(saved, () => {
-    context.writeMemory.note(file)
-    if (isWritable) context.parts.leases?.writeDown()
-    return done(header)
-  })
-}
-
-export async function syncFile(context: MountContext, { header, body }: RequestOf<'fsync'>): Promise<Reply> {
-  const { file } = context.parts.handles.file(body.handle)
-  if (!file.syncNow()) await file.sync()
-  await context.parts.leases?.sync(file.inodeId)
-  return done(header)
-}
-
 export function releaseFile(
   context: MountContext,
   { header, body }: RequestOf<'release'>,
 ): Reply | Promise<Reply> {
   return after(dropHandle(context, body.handle), () => done(header))
-}
-
-function noteRead(context: MountContext, file: OpenFile): void {
-  file.isAccessDue = false
-  context.parts.accessTimes.note(file.inodeId, now())
 }
 
 /** Who may do what the flags ask for; for reading it brings along where the content is. */

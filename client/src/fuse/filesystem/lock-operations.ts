@@ -7,6 +7,7 @@ import { encodeLock } from '../protocol/encode.ts'
 import type { LockRange as KernelLock, RequestHeader, RequestOf } from '../protocol/request.ts'
 import { PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
+import * as content from './content-operations.ts'
 import * as files from './file-operations.ts'
 import type { MountContext } from './mount-context.ts'
 import { after, done, reply } from './reply.ts'
@@ -58,7 +59,7 @@ async function takeLock(context: MountContext, header: RequestHeader, ask: LockA
 export function flushFile(context: MountContext, request: RequestOf<'flush'>): Reply | Promise<Reply> {
   const { header, body } = request
   return thenUnlock(
-    () => files.flushFile(context, request),
+    () => content.flushFile(context, request),
     () => {
       const { nodes, locks } = context.parts
       return locks.session.closed(nodes.inodeOf(header.nodeId), ownerOf(body.lockOwner))

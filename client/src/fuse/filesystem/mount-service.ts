@@ -4,6 +4,7 @@ import type { ForgetOne, Request, RequestName, RequestOf } from '../protocol/req
 import { PosixError } from '../session/errno.ts'
 import type { FuseService, Reply } from '../session/session.ts'
 import * as attributes from './attribute-operations.ts'
+import * as content from './content-operations.ts'
 import * as directories from './directory-operations.ts'
 import * as files from './file-operations.ts'
 import * as locks from './lock-operations.ts'
@@ -34,10 +35,10 @@ const OPERATIONS: { readonly [Name in RequestName]?: Operation<Name> } = {
   open: files.openFile,
   create: files.createFile,
   tmpfile: createUnnamedFile,
-  read: files.readFile,
-  write: files.writeFile,
+  read: content.readFile,
+  write: content.writeFile,
   flush: locks.flushFile,
-  fsync: files.syncFile,
+  fsync: content.syncFile,
   release: locks.releaseFile,
   getlk: locks.testLock,
   setlk: locks.setLock,

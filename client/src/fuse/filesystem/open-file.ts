@@ -45,7 +45,8 @@ export class OpenFile {
   /** From before the map was asked for. */
   #mapStamp: Stamp
   #changed: KernelTime | undefined
-  #writes = 0
+  /** When the content was last changed or saved here, in milliseconds of the process clock. */
+  #changedMs = 0
   /** Ends what lets the namenode know that we live: inodes without a name are kept for those who do. */
   readonly #endOpen: () => void
   /** Set when the last name is gone: the namenode keeps the inode until it is released. */
@@ -142,10 +143,16 @@ export class OpenFile {
     this.#writer = RandomWriter.openEmpty(this.#session, lease)
   }
 
-  /** Takes over where the content is, from an open that began at `stamp`. */
+  /** Takes over where the content is, from an open that began at `stamp`, unless a write overtook it. */
   useMap(map: FileMap, stamp: Stamp): void {
+    if (this.hasWriter || stamp.sentMs < this.#changedMs) return
     this.#map = map
     this.#mapStamp = stamp
+  }
+
+  #dropMap(): void {
+    this.#map = undefined
+    this.#changedMs = performance.now()
   }
 
   /** Fills `target`; returns how many bytes there were before the end. */
@@ -153,20 +160,21 @@ export class OpenFile {
     const writer = this.#activeWriter
     if (writer !== undefined) return writer.read(target, position, {})
     const source = { session: this.#session, map: await this.#currentMap(position) }
-    const found = await readInto(source, target, position, {})
-    if (found === target.length) return found
-    // The end as it was: another client may have written more since.
-    await source.map.refresh({})
-    return found + (await readInto(source, target.subarray(found), position + found, {}))
+    return readInto(source, target, position, {})
+  }
+
+  /** Up to `length` bytes of a small file whose content is at hand; else undefined. */
+  readNow(position: number, length: number): Buffer | undefined {
+    if (this.hasWriter || !this.#cache.isFresh(this.#mapStamp, this.inodeId)) return undefined
+    return this.#map?.whole?.subarray(position, position + length)
   }
 
   /** Where the content is, asked anew when others changed it or could have. */
   async #currentMap(position: number): Promise<FileMap> {
     if (this.#map !== undefined && this.#cache.isFresh(this.#mapStamp, this.inodeId)) return this.#map
     const stamp = this.#cache.stamp()
-    const writes = this.#writes
     const map = await FileMap.open(this.#session, inodePath(this.inodeId), position, {})
-    if (writes === this.#writes && !this.hasWriter && this.#handles > 0) this.useMap(map, stamp)
+    if (this.#handles > 0) this.useMap(map, stamp)
     return map
   }
 
@@ -184,8 +192,7 @@ export class OpenFile {
 
   #wrote(writer: RandomWriter): void {
     this.#changed = now()
-    this.#writes += 1
-    this.#map = undefined
+    this.#dropMap()
     this.pages.noteSize(writer.size, this.pages.areOf(versionOf(writer.base)))
   }
 
@@ -201,7 +208,7 @@ export class OpenFile {
   async truncate(size: number, how: 'through-writer' | 'at-once' = 'at-once'): Promise<void> {
     if (this.#writer === undefined && how === 'at-once') {
       await whileLeased(() => this.#session.rpc.call(truncate, { path: inodePath(this.inodeId), size }))
-      this.#map = undefined
+      this.#dropMap()
       this.pages.noteSize(size, true)
       return
     }
@@ -223,12 +230,14 @@ export class OpenFile {
   async sync(): Promise<void> {
     await this.#closing
     await whileLeased(async () => this.#writer?.sync())
+    if (this.#writer !== undefined) this.#dropMap()
     this.#changed = undefined
   }
 
   /** The same, at once where nobody has to be asked; false: nothing has happened. */
   syncNow(): boolean {
     if (this.#closing !== undefined || this.#writer?.syncNow() === false) return false
+    if (this.#writer !== undefined) this.#dropMap()
     this.#changed = undefined
     return true
   }
@@ -236,7 +245,7 @@ export class OpenFile {
   /** Others may have written until now, or may from now on: what was written is saved, the rest forgotten. */
   async settle(): Promise<void> {
     await this.#closeWriter()
-    this.#map = undefined
+    this.#dropMap()
   }
 
   /** A descriptor was closed: the same, and the lease goes back unless others may still write. */
@@ -252,7 +261,7 @@ export class OpenFile {
     if (!isWritable || this.#writableHandles > 1) return this.syncNow()
     if (!this.#turns.isIdle || !this.#writer.closeNow()) return false
     this.#writer = undefined
-    this.#map = undefined
+    this.#dropMap()
     this.#changed = undefined
     return true
   }
@@ -272,7 +281,7 @@ export class OpenFile {
   }
 
   #forget(): void {
-    this.#map = undefined
+    this.#dropMap()
     this.#endOpen()
   }
 
@@ -297,7 +306,7 @@ export class OpenFile {
       const writer = this.#writer
       if (writer === undefined || this.#writableHandles > 0) return
       this.#writer = undefined
-      this.#map = undefined
+      this.#dropMap()
       this.#changed = undefined
       await writer.abort()
     })
@@ -365,7 +374,7 @@ export class OpenFile {
       await writer.abort()
     }
     this.#writer = undefined
-    this.#map = undefined
+    this.#dropMap()
     this.#changed = undefined
   }
 }

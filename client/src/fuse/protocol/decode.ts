@@ -95,8 +95,10 @@ const BODIES: BodyDecoders = {
   },
   write: reader => {
     const [handle, offset, size, writeFlags] = [reader.u64(), reader.u64(), reader.u32(), reader.u32()]
-    reader.skip(8 + 4 + 4)
-    return { handle, offset, writeFlags, data: reader.bytes(size) }
+    reader.skip(8)
+    const flags = reader.u32()
+    reader.skip(4)
+    return { handle, offset, writeFlags, flags, data: reader.bytes(size) }
   },
   statfs: () => EMPTY,
   release,

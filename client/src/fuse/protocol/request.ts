@@ -110,7 +110,12 @@ export interface RequestBodies {
   readonly tmpfile: NewFileShape
   readonly read: ReadShape & { readonly flags: number }
   /** `data` is a view of the message: valid until the handler first waits. */
-  readonly write: Handled & { readonly offset: number; readonly writeFlags: number; readonly data: Buffer }
+  readonly write: Handled & {
+    readonly offset: number
+    readonly writeFlags: number
+    readonly flags: number
+    readonly data: Buffer
+  }
   readonly statfs: Record<string, never>
   readonly release: ReleaseShape
   readonly releasedir: ReleaseShape
