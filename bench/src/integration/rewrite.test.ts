@@ -1,7 +1,10 @@
 /** Files that random overwrites cut up are put together behind everybody's back, on real clusters. */
+
 import type { FileSystem } from '@hopbine/client/index.ts'
+import { createAccount } from '@hopbine/common/protocol/accounts.ts'
 import { fsck, listBlocks, status } from '@hopbine/common/protocol/cluster.ts'
 import { open } from '@hopbine/common/protocol/metadata.ts'
+import { createProject } from '@hopbine/common/protocol/projects.ts'
 import t, { type Test } from 'tap'
 import { bootInProcess, type Cluster } from '../cluster/in-process.ts'
 import { patternAt } from './content.ts'
@@ -177,4 +180,15 @@ t.test('a reader that began before reads on while the file moves', async t => {
     t.ok(target.equals(model.subarray(at, at + MIB)), `at ${at}`)
   }
   await reader.close()
+})
+
+t.test('files of projects are put together too, though operators cannot open them', async t => {
+  const operator = await (await boot(t, { datanodes: 1 })).connect()
+  const userId = (await operator.call(createAccount, { name: 'ada', email: 'a@b', isAdmin: false })).id
+  const projectId = (await operator.call(createProject, { name: 'lab', description: '', owner: 'ada' })).id
+  const fs = operator.as({ userId, projectId, managed: false })
+  const path = '/Projects/lab/Logs/f'
+  const model = await patched(fs, path, MIB, 300, 1)
+  await untilSettled(t, async () => (await extentsOf(fs, path)) === 1)
+  t.ok((await fs.readFile(path)).equals(model))
 })
