@@ -8,6 +8,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ConnectOptions, FileSystem } from '@hopbine/client/index.ts'
+import { pkiFolder } from '@hopbine/common/pki/pki-folder.ts'
 import { status } from '@hopbine/common/protocol/cluster.ts'
 import { type Datanode, type DatanodeConfig, startDatanode } from '@hopbine/datanode/server/datanode.ts'
 import { type Namenode, type NamenodeConfig, startNamenode } from '@hopbine/namenode/server/namenode.ts'
@@ -16,6 +17,8 @@ export interface BootOptions {
   /** Default 1. */
   readonly datanodes?: number
   readonly logLevel?: string
+  /** With a certificate authority in `HOME/pki`, whose certificates the namenode accepts. */
+  readonly authority?: boolean
   /** What the namenode is to have differently. */
   readonly namenode?: Partial<NamenodeConfig>
   /** What every datanode is to have differently. */
@@ -72,6 +75,10 @@ class InProcessCluster implements Cluster {
   async start(): Promise<void> {
     for (const folder of ['run', 'secrets']) await mkdir(join(this.home, folder), { mode: 0o700 })
     await writeFile(this.#tokenFile, `${randomBytes(32).toString('hex')}\n`, { mode: 0o600 })
+    if (this.#options.authority) {
+      const { foundAuthority } = await import('@hopbine/common/pki/founding.ts')
+      await foundAuthority(pkiFolder(join(this.home, 'pki')), { id: 'namenode-1', hosts: ['127.0.0.1'] })
+    }
     await this.#startNamenode()
     const count = this.#options.datanodes ?? 1
     for (let index = 0; index < count; index++) {
@@ -152,6 +159,7 @@ class InProcessCluster implements Cluster {
       logLevel: this.#logLevel,
       // Test machines may be short of disk; the bound itself is tested with the namenode.
       reserveBytes: 0,
+      ...(this.#options.authority ? { tls: { folder: join(this.home, 'pki'), mode: 'accept' } } : {}),
       ...this.#options.namenode,
     })
     const { host, port } = this.#namenode

@@ -242,6 +242,22 @@ export const ERRORS = {
     'never',
     'The file has as many names as it may have.',
   ),
+  RATE_LIMITED: row(
+    60,
+    'EAGAIN',
+    429,
+    'RetriableException',
+    'never',
+    'The caller has asked too often and must wait.',
+  ),
+  PRECONDITION_FAILED: row(
+    61,
+    'ESTALE',
+    412,
+    'IOException',
+    'never',
+    'It has changed since it was read: read it again.',
+  ),
   LEASED: row(
     40,
     'EAGAIN',

@@ -5,7 +5,7 @@
  */
 import { flag, int, list, nothing, oneOf, optional, record, text, type ValueOf } from '../wire/codec.ts'
 import { type Method, method } from './method.ts'
-import { paging } from './projects.ts'
+import { ifVersions, paging } from './projects.ts'
 
 /** Who may write: nobody, Data Owners, or Data Owners and the programs of Data Scientists. */
 export const PERMISSIONS = ['READ_ONLY', 'EDITABLE_BY_OWNERS', 'EDITABLE'] as const
@@ -93,11 +93,18 @@ export const updateDataset = method(
   'updateDataset',
   'write',
   1,
-  record({ ...named, name: optional(text), ...settings, isPublic: optional(flag) }),
+  record({ ...named, name: optional(text), ...settings, isPublic: optional(flag), ifVersions }),
   dataset,
 )
 /** It vanishes at once with its shares; its files are reclaimed behind. */
-export const deleteDataset = method(424, 'deleteDataset', 'write', 1, record(named), nothing)
+export const deleteDataset = method(
+  424,
+  'deleteDataset',
+  'write',
+  1,
+  record({ ...named, ifVersions }),
+  nothing,
+)
 
 /** Offers it to the project named `target`, or changes the permission of the share that is there. */
 export const shareDataset = method(

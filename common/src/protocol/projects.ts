@@ -22,6 +22,9 @@ const role = oneOf(ROLES)
 /** Lists are in order of id: at most `max` items (0: PAGE_ITEMS_MAX) with ids above `after`. */
 export const paging = { after: int, max: u32 }
 
+/** Makes a change depend on the settings that were seen: see settings-version.ts. */
+export const ifVersions = optional(list(text))
+
 export const project = record({
   id: int,
   name: text,
@@ -72,11 +75,24 @@ export const updateProject = method(
   'updateProject',
   'write',
   1,
-  record({ projectId: int, name: optional(text), description: optional(text), isSearchable: optional(flag) }),
+  record({
+    projectId: int,
+    name: optional(text),
+    description: optional(text),
+    isSearchable: optional(flag),
+    ifVersions,
+  }),
   project,
 )
 /** It vanishes at once with members, datasets and shares; its audit stays. Data Owners and administrators. */
-export const deleteProject = method(404, 'deleteProject', 'write', 1, record({ projectId: int }), nothing)
+export const deleteProject = method(
+  404,
+  'deleteProject',
+  'write',
+  1,
+  record({ projectId: int, ifVersions }),
+  nothing,
+)
 /**
  * Lets operators into a project's files for 1 to 1,440 minutes; 0 shuts them out again. Operators only; the
  * project's audit shows the reason.

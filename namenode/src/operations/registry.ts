@@ -58,12 +58,16 @@ import { statfs } from './statfs.ts'
 import { symlink } from './symlink.ts'
 import { ACCOUNT_OPERATIONS } from './tenancy/accounts.ts'
 import { AUDIT_OPERATIONS } from './tenancy/audit.ts'
+import { CREDENTIAL_OPERATIONS } from './tenancy/credentials.ts'
 import { DATASET_OPERATIONS } from './tenancy/datasets.ts'
 import { DISCOVERY_OPERATIONS } from './tenancy/discovery.ts'
+import { IDEMPOTENCY_OPERATIONS } from './tenancy/idempotency.ts'
 import { LEDGER_OPERATIONS } from './tenancy/ledger.ts'
 import { MEMBER_OPERATIONS } from './tenancy/members.ts'
 import { PROJECT_OPERATIONS } from './tenancy/projects.ts'
+import { SECRET_OPERATIONS } from './tenancy/secrets.ts'
 import { SHARE_OPERATIONS } from './tenancy/shares.ts'
+import { SIGN_IN_OPERATIONS } from './tenancy/sign-in.ts'
 import { TAG_OPERATIONS } from './tenancy/tags.ts'
 import { tendProjects } from './tenancy/tend-projects.ts'
 import { truncate } from './truncate.ts'
@@ -72,6 +76,10 @@ import { utimes } from './utimes.ts'
 /** Reads and writes of the platform, a file for each kind of thing. */
 const TENANCY: readonly (ReadOperation | WriteOperation)[] = [
   ...ACCOUNT_OPERATIONS,
+  ...CREDENTIAL_OPERATIONS,
+  ...SIGN_IN_OPERATIONS,
+  ...SECRET_OPERATIONS,
+  ...IDEMPOTENCY_OPERATIONS,
   ...PROJECT_OPERATIONS,
   ...MEMBER_OPERATIONS,
   ...DATASET_OPERATIONS,

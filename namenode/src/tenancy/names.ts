@@ -16,6 +16,7 @@ const RULES = {
     /^[A-Za-z0-9][\w.-]{0,62}$/,
     'up to 63 letters, digits, "_", "." and "-", beginning with a letter or digit',
   ],
+  'key or secret': [/^\w[\w .-]{0,199}$/, 'up to 200 letters, digits, spaces, "_", "." and "-"'],
 } as const
 
 /** Throws INVALID_NAME. */

@@ -3,6 +3,7 @@
 import { FsError } from '@hopbine/common/base/errors.ts'
 import * as rpc from '@hopbine/common/protocol/datasets.ts'
 import type { RequestOf } from '@hopbine/common/protocol/method.ts'
+import { requireVersion } from '@hopbine/common/protocol/settings-version.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
 import { requireRoom } from '../../namespace/quota.ts'
 import type { DatasetRow } from '../../store/tenancy/dataset-tables.ts'
@@ -58,9 +59,10 @@ const listDatasets = plainRead(rpc.listDatasets, (tx, who, request) => {
 
 const updateDataset = plainWrite(
   rpc.updateDataset,
-  (tx, context, { projectId, dataset, ...settings }) => {
+  (tx, context, { projectId, dataset, ifVersions, ...settings }) => {
     const { datasets, shares } = tx.tenancy
     const old = requireOwnDataset(tx, context, { projectId, dataset })
+    requireVersion(old, ifVersions)
     const row = { ...old, ...applied(old, settings), name: settings.name ?? old.name }
     if (row.name !== old.name) {
       // Under another name nobody would expect that Data Scientists may download from it.
@@ -84,6 +86,7 @@ const deleteDataset = plainWrite(
   rpc.deleteDataset,
   (tx, context, named) => {
     const row = requireOwnDataset(tx, context, named)
+    requireVersion(row, named.ifVersions)
     if (row.holdsCode)
       throw new FsError('NOT_PERMITTED', `every project has ${row.name}: remove the files in it instead`)
     auditDataset(tx, context, row, { action: 'deleteDataset' })

@@ -3,6 +3,7 @@
 import { present } from '@hopbine/common/base/assert.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import * as rpc from '@hopbine/common/protocol/projects.ts'
+import { requireVersion } from '@hopbine/common/protocol/settings-version.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
 import { ENTRY_FLAG } from '../../store/schema.ts'
@@ -86,8 +87,9 @@ const listProjects = plainRead(rpc.listProjects, (tx, who, request) => {
   })
 })
 
-const updateProject = plainWrite(rpc.updateProject, (tx, context, { projectId, ...settings }) => {
+const updateProject = plainWrite(rpc.updateProject, (tx, context, { projectId, ifVersions, ...settings }) => {
   const old = requireRole(tx, context, projectId, 'owner')
+  requireVersion(old, ifVersions)
   const { name = old.name, description = old.description, isSearchable = old.isSearchable } = settings
   requireFreeName(tx, name, projectId)
   checkDescription(description)
@@ -100,9 +102,10 @@ const updateProject = plainWrite(rpc.updateProject, (tx, context, { projectId, .
 
 const deleteProject = plainWrite(
   rpc.deleteProject,
-  (tx, context, { projectId }) => {
-    const { name } = requireRole(tx, context, projectId, 'owner', 'admin')
-    audit(tx, context, { projectId, action: 'deleteProject', object: name })
+  (tx, context, { projectId, ifVersions }) => {
+    const project = requireRole(tx, context, projectId, 'owner', 'admin')
+    requireVersion(project, ifVersions)
+    audit(tx, context, { projectId, action: 'deleteProject', object: project.name })
     for (const { userId } of tx.tenancy.members.all.all(projectId))
       endMembership(tx, context, projectId, userId)
     tx.rightsChanged(context, tx.tenancy.shares.targetsOfProject.all(projectId))

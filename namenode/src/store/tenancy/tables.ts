@@ -2,6 +2,7 @@
 import type { Db } from '../database.ts'
 import { ACCOUNT_SCHEMA, accountTable } from './account-table.ts'
 import { AUDIT_SCHEMA, auditTable } from './audit-table.ts'
+import { CREDENTIAL_SCHEMA, credentialTable, idempotencyTable, secretTable } from './credential-tables.ts'
 import { DATASET_SCHEMA, datasetOrphanTable, datasetTable, shareTable, tagTable } from './dataset-tables.ts'
 import { LEDGER_SCHEMA, ledgerTable, usageTable } from './ledger-tables.ts'
 import { memberTable, PROJECT_SCHEMA, projectTable, requestTable } from './project-tables.ts'
@@ -11,6 +12,7 @@ import { SEARCH_SCHEMA, searchIndex } from './search-index.ts'
 export const TENANCY_SCHEMA = [
   ACCOUNT_SCHEMA,
   PROJECT_SCHEMA,
+  CREDENTIAL_SCHEMA,
   DATASET_SCHEMA,
   SEARCH_SCHEMA,
   LEDGER_SCHEMA,
@@ -22,6 +24,9 @@ export type TenancyTables = ReturnType<typeof tenancyTables>
 export function tenancyTables(db: Db) {
   return {
     accounts: accountTable(db),
+    credentials: credentialTable(db),
+    secrets: secretTable(db),
+    idempotency: idempotencyTable(db),
     projects: projectTable(db),
     members: memberTable(db),
     requests: requestTable(db),

@@ -1,0 +1,42 @@
+/** What holds for every request and answer, whichever route it is. */
+import { FsError } from '@hopbine/common/base/errors.ts'
+import { API_PREFIX, type App } from '../services.ts'
+import { sendFailure } from './errors.ts'
+
+/** Nothing that people uploaded may run as a page of this origin, or stay in a shared cache. */
+const HEADERS = {
+  'cache-control': 'no-store',
+  'content-security-policy': "default-src 'none'; frame-ancestors 'none'; sandbox allow-downloads",
+  'referrer-policy': 'no-referrer',
+  'x-content-type-options': 'nosniff',
+}
+const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'] as const
+
+export function conventions(app: App): void {
+  app.setErrorHandler(sendFailure)
+  app.addHook('onRequest', (request, reply, done) => {
+    reply.headers(HEADERS).header('x-request-id', request.id)
+    const { schema, config } = request.routeOptions
+    const isReadWhole = schema?.body !== undefined && request.mediaType === 'application/json'
+    if (isReadWhole || request.is404 || config.policy?.needs === 'nothing') {
+      const timer = setTimeout(
+        () => request.raw.complete || request.raw.destroy(),
+        app.services.limits.arrivalMs,
+      )
+      request.raw.once('close', () => clearTimeout(timer))
+      timer.unref()
+    }
+    // The lowest status that a route declares is its answer, unless it says otherwise.
+    const status = Number(Object.keys(schema?.response ?? {})[0])
+    if (status < 300) reply.code(status)
+    done()
+  })
+  app.setNotFoundHandler(async ({ url, method: asked }, reply) => {
+    const allowed = METHODS.filter(method => app.findRoute({ method, url }) !== null)
+    if (allowed.length === 0 || allowed.some(method => method === asked)) {
+      throw new FsError('NOT_FOUND', `there is no such route: see ${API_PREFIX}/docs`)
+    }
+    reply.header('allow', allowed.join(', '))
+    throw Object.assign(new Error(`this address takes ${allowed.join(', ')}`), { statusCode: 405 })
+  })
+}
