@@ -19,6 +19,7 @@ export type {
   NewTimes,
   OpenFileOptions,
   OpenOptions,
+  ProjectCertificate,
   Removed,
   RenameOptions,
   Room,

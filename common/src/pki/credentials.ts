@@ -7,7 +7,14 @@ import { X509Certificate } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { connect, type PeerCertificate, type TLSSocket } from 'node:tls'
 import { FsError, isFsError } from '../base/errors.ts'
-import { isNodeRole, type NodeRole, type PeerName, peerNameIn } from './peer-name.ts'
+import {
+  findPeerName,
+  isNodeRole,
+  type NodeRole,
+  PERSON_ROLE,
+  type PeerName,
+  peerNameIn,
+} from './peer-name.ts'
 import { blocksIn, certificatesIn, fingerprintOf } from './pem.ts'
 import { type PkiFolder, pkiFolder, readIfThere, readSecret } from './pki-folder.ts'
 
@@ -127,7 +134,10 @@ export class NodeCredentials {
     }
   }
 
-  /** Throws UNAUTHENTICATED, with `details.reason`, for a peer that is no node of this cluster at present. */
+  /**
+   * Throws UNAUTHENTICATED, with `details.reason`, for a peer that is no node or person of this cluster at
+   * present.
+   */
   check(peer: TlsPeer, nowMs = Date.now()): void {
     const { name, serialNumber, notBeforeMs, notAfterMs } = peer
     const who = `the certificate of ${name.role} ${name.id}`
@@ -137,23 +147,26 @@ export class NodeCredentials {
     if (name.cluster !== this.own.name.cluster) {
       throw refusal('foreign', `${who} is of cluster ${name.cluster}, this one is ${this.own.name.cluster}`)
     }
+    if (name.role === PERSON_ROLE) return
     if (!isNodeRole(name.role)) throw refusal('no-node', `${who} is not one of a node of the cluster`)
   }
 
   /**
    * Who has connected to a server; undefined: it shows no certificate, so it may only ask for one. Throws
-   * UNAUTHENTICATED.
+   * UNAUTHENTICATED. Who signed a person's certificate is not checked: the server must find its fingerprint
+   * in the register before it believes a word of it.
    */
   accept(socket: TLSSocket): TlsPeer | undefined {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) return undefined
+    const mayPass = socket.authorized || findPeerName(certificate)?.role === PERSON_ROLE
     // Of another authority nothing that it says is worth repeating, not even its name.
-    if (!socket.authorized && !isOfTime(socket.authorizationError)) {
+    if (!mayPass && !isOfTime(socket.authorizationError)) {
       throw chainRefusal(String(socket.authorizationError))
     }
     const peer = peerOf(certificate)
     this.check(peer)
-    if (!socket.authorized) throw chainRefusal(String(socket.authorizationError))
+    if (!mayPass) throw chainRefusal(String(socket.authorizationError))
     return peer
   }
 

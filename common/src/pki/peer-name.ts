@@ -38,12 +38,17 @@ export function uriOf({ cluster, role, id }: PeerName): string {
 
 /** Throws UNAUTHENTICATED for a certificate that names nobody, or two. */
 export function peerNameIn(certificate: X509Certificate): PeerName {
+  const name = findPeerName(certificate)
+  if (name !== undefined) return name
+  throw new FsError('UNAUTHENTICATED', 'the certificate names nobody of a Hopbine cluster')
+}
+
+/** Undefined where `peerNameIn` throws. */
+export function findPeerName(certificate: X509Certificate): PeerName | undefined {
   const names = certificate.subjectAltName ?? ''
   // Node quotes a name with a comma in it; none of ours has one.
   const uris = names.includes('"') ? [] : names.split(', ').filter(name => name.startsWith('URI:'))
   const [, cluster, role, id] = URI.exec(uris.length === 1 ? (uris[0] ?? '').slice('URI:'.length) : '') ?? []
-  if (cluster === undefined || role === undefined || id === undefined) {
-    throw new FsError('UNAUTHENTICATED', 'the certificate names nobody of a Hopbine cluster')
-  }
+  if (cluster === undefined || role === undefined || id === undefined) return undefined
   return { cluster, role, id }
 }

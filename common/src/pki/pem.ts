@@ -8,6 +8,11 @@ export function pemOf(der: ArrayBuffer | Uint8Array, label: string): string {
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`
 }
 
+/** What one block holds, whatever its label. */
+export function derOf(block: string): Buffer {
+  return Buffer.from(block.replace(/-----[A-Z0-9 ]+-----/g, ''), 'base64')
+}
+
 /** The blocks with this label, in order. */
 export function blocksIn(text: string, label: string): string[] {
   const blocks = text.match(new RegExp(`-----BEGIN ${label}-----[^-]*-----END ${label}-----`, 'g')) ?? []

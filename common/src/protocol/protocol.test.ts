@@ -14,6 +14,8 @@ import { MEMBER_METHODS } from './members.ts'
 import { METADATA_METHODS } from './metadata.ts'
 import type { Method } from './method.ts'
 import { OPEN_INODE_METHODS } from './open-inodes.ts'
+import { OUTBOX_METHODS } from './outbox.ts'
+import { PERSON_CERTIFICATE_METHODS } from './person-certificates.ts'
 import { PROJECT_METHODS } from './projects.ts'
 import { RAFT_METHODS } from './raft.ts'
 import { REVOCATION_METHODS } from './revocations.ts'
@@ -31,6 +33,8 @@ const METHODS: readonly Method<unknown, unknown>[] = [
   ...PROJECT_METHODS,
   ...DATASET_METHODS,
   ...LEDGER_METHODS,
+  ...PERSON_CERTIFICATE_METHODS,
+  ...OUTBOX_METHODS,
   ...AUDIT_METHODS,
   ...REVOCATION_METHODS,
   ...CLUSTER_METHODS,
@@ -153,6 +157,18 @@ const KNOWN: Record<string, string> = {
   deleteSecret: 'bf4cde8f3f76',
   claimIdempotencyKey: '3c9e629cfa6c',
   settleIdempotencyKey: '4c4f140b2106',
+  enterCertificate: '61403b05c337',
+  ownCertificate: '41f875cafc7b',
+  listCertificates: '9ab72a34fb4d',
+  revokeCertificate: 'b7d94e6f3cf1',
+  revokedCertificates: 'd6655795c3be',
+  revocationStamp: '28aec3d213a5',
+  pushRevocations: '9a8fbac44e2b',
+  namenodeAddresses: '1548b8370d05',
+  nextStep: '37964fc7eaca',
+  claimSteps: 'afdb716947ab',
+  settleStep: '1006a646f841',
+  listSteps: 'd93ba9eadab2',
   registerDatanode: 'abf6c82d9406',
   heartbeat: 'b6745c3326a2',
   confirmTombstones: 'a9fefd9784ba',

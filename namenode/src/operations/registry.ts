@@ -58,12 +58,14 @@ import { statfs } from './statfs.ts'
 import { symlink } from './symlink.ts'
 import { ACCOUNT_OPERATIONS } from './tenancy/accounts.ts'
 import { AUDIT_OPERATIONS } from './tenancy/audit.ts'
+import { CERTIFICATE_OPERATIONS } from './tenancy/certificates.ts'
 import { CREDENTIAL_OPERATIONS } from './tenancy/credentials.ts'
 import { DATASET_OPERATIONS } from './tenancy/datasets.ts'
 import { DISCOVERY_OPERATIONS } from './tenancy/discovery.ts'
 import { IDEMPOTENCY_OPERATIONS } from './tenancy/idempotency.ts'
 import { LEDGER_OPERATIONS } from './tenancy/ledger.ts'
 import { MEMBER_OPERATIONS } from './tenancy/members.ts'
+import { OUTBOX_OPERATIONS } from './tenancy/outbox.ts'
 import { PROJECT_OPERATIONS } from './tenancy/projects.ts'
 import { SECRET_OPERATIONS } from './tenancy/secrets.ts'
 import { SHARE_OPERATIONS } from './tenancy/shares.ts'
@@ -82,6 +84,8 @@ const TENANCY: readonly (ReadOperation | WriteOperation)[] = [
   ...IDEMPOTENCY_OPERATIONS,
   ...PROJECT_OPERATIONS,
   ...MEMBER_OPERATIONS,
+  ...CERTIFICATE_OPERATIONS,
+  ...OUTBOX_OPERATIONS,
   ...DATASET_OPERATIONS,
   ...SHARE_OPERATIONS,
   ...TAG_OPERATIONS,

@@ -3,10 +3,13 @@
  * member answers, and hands all else to the service while this namenode leads. While it does not, callers are
  * told who does.
  */
+
 import { timingSafeEqual } from 'node:crypto'
-import { userInfo } from 'node:os'
+import { hostname, userInfo } from 'node:os'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { TlsPeer } from '@hopbine/common/pki/credentials.ts'
+import { PERSON_ROLE } from '@hopbine/common/pki/peer-name.ts'
+import { namenodeAddresses } from '@hopbine/common/protocol/person-certificates.ts'
 import { groupStatus, tellMember } from '@hopbine/common/protocol/raft.ts'
 import type { HelloRequest, ServerGroup } from '@hopbine/common/protocol/session.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
@@ -20,6 +23,7 @@ import { DATANODE_CALLS } from './datanode-calls.ts'
 import { dispatchGroupCall } from './group/group-calls.ts'
 import { groupReport } from './group-report.ts'
 import type { Foundation, Parts } from './parts.ts'
+import { PersonSessions } from './person-sessions.ts'
 import { ReadGate } from './read-gate.ts'
 import { Service } from './service.ts'
 
@@ -28,6 +32,8 @@ export class Door implements RpcService {
   readonly #foundation: Foundation
   readonly #operator: Principal
   readonly #certificates: Certificates
+  readonly #people: PersonSessions
+  #ownAddress: { host: string; port: number } | undefined
   #service: Service | undefined
   #parts: Parts | undefined
   #gate: ReadGate | undefined
@@ -41,6 +47,7 @@ export class Door implements RpcService {
     this.clusterId = foundation.replica.state.meta.clusterId
     const report = (event: string, fields: Record<string, unknown>): void => this.report(event, fields)
     this.#certificates = new Certificates(foundation.credentials, report)
+    this.#people = new PersonSessions(foundation)
     const { username } = userInfo()
     this.#operator = { user: username, groups: [username], superuser: true }
   }
@@ -58,6 +65,10 @@ export class Door implements RpcService {
   get ownGroup(): ServerGroup | undefined {
     const { members, credentials } = this.#foundation
     return members && { self: members.self, members: members.all, takesTls: credentials !== undefined }
+  }
+
+  listensAt(host: string, port: number): void {
+    this.#ownAddress = { host: host === '0.0.0.0' || host === '::' ? hostname() : host, port }
   }
 
   lead(parts: Parts): void {
@@ -107,13 +118,16 @@ export class Door implements RpcService {
     return this.#operator
   }
 
-  /** Of namenodes and datanodes of the cluster: their certificates have been verified. */
+  /** A node's certificate has been verified by now; a person's is looked up. */
   #principalOf(peer: TlsPeer | undefined): Principal {
     if (peer === undefined) {
       const details = { reason: 'none' }
       throw new FsError('UNAUTHENTICATED', 'TLS connections need a certificate of the cluster', details)
     }
-    if (peer.name.role === 'namenode') return this.#operator
+    const { role } = peer.name
+    if (role === PERSON_ROLE) return this.#people.principalOf(peer, this.#service !== undefined)
+    if (role === 'namenode') return this.#operator
+    if (role !== 'datanode') throw new FsError('UNAUTHENTICATED', `no ${role} is let in`, { reason: 'role' })
     return { user: 'datanode', groups: ['datanode'], superuser: true, calls: DATANODE_CALLS }
   }
 
@@ -127,8 +141,10 @@ export class Door implements RpcService {
   }
 
   dispatch(connection: ServerConnection, header: RequestHeader, payload: Reader): void {
+    if (!this.#people.admits(connection)) return
     this.#requireShard(header.shard)
     if (header.method === groupStatus.id) return this.#groupStatus(connection, header)
+    if (header.method === namenodeAddresses.id) return this.#addresses(connection, header)
     if (dispatchGroupCall(this.#foundation, connection, header, payload)) return
     if (this.#certificates.dispatch(connection, header, payload)) return
     if (this.#service === undefined) throw this.notLeader()
@@ -155,6 +171,7 @@ export class Door implements RpcService {
   }
 
   closed(connection: ServerConnection): void {
+    this.#people.closed(connection)
     this.#service?.closed(connection)
   }
 
@@ -165,6 +182,13 @@ export class Door implements RpcService {
   /** Sends the answers of a batch of applied commands. */
   applied(): void {
     this.#service?.applied()
+    this.#people.review()
+  }
+
+  #addresses(connection: ServerConnection, header: RequestHeader): void {
+    if (this.#ownAddress === undefined) throw new FsError('UNAVAILABLE', 'the namenode is starting')
+    const servers = this.#foundation.members?.all ?? [this.#ownAddress]
+    connection.respondAtOnce(header, namenodeAddresses.response, { servers })
   }
 
   #requireShard(asked: number): void {

@@ -70,8 +70,10 @@ export class RunningNamenode {
     await this.#keeper?.catchUp()
     await this.#server.listenUnix(socketPath)
     this.#keeper?.start()
+    const taken = await this.#server.listenTcp(host, port, this.#tlsServing())
+    this.door.listensAt(host, taken)
     return {
-      port: await this.#server.listenTcp(host, port, this.#tlsServing()),
+      port: taken,
       metricsPort: metricsPort === undefined ? undefined : await metrics.listen(host, metricsPort),
     }
   }

@@ -37,13 +37,7 @@ export class ServiceCertificate {
     hosts: readonly string[],
     validMs = NODE_CERTIFICATE_MS,
   ): Promise<ServiceCertificate> {
-    const signer = Signer.load(pkiFolder(pkiPath))
-    if (signer === undefined) {
-      throw new FsError(
-        'NOT_FOUND',
-        `${pkiPath} has no issuer: use the home of \`hopbine up\` or \`admin init\``,
-      )
-    }
+    const signer = requireSigner(pkiPath)
     const sign = (): Promise<Signed> => signFor(signer, hosts, validMs)
     return new ServiceCertificate(sign, await sign(), validMs)
   }
@@ -79,4 +73,16 @@ async function signFor(signer: Signer, hosts: readonly string[], validMs: number
     material: { key: keyPem, cert },
     dueMs: renewalMs({ notBeforeMs: nowMs, notAfterMs: nowMs + validMs }),
   }
+}
+
+/** Throws NOT_FOUND where the folder has no issuer. */
+export function requireSigner(pkiPath: string): Signer {
+  const signer = Signer.load(pkiFolder(pkiPath))
+  if (signer === undefined) {
+    throw new FsError(
+      'NOT_FOUND',
+      `${pkiPath} has no issuer: use the home of \`hopbine up\` or \`admin init\``,
+    )
+  }
+  return signer
 }

@@ -1,10 +1,13 @@
 /** The platform's tables: in the same database as the files, and in the same transactions. */
+
 import type { Db } from '../database.ts'
 import { ACCOUNT_SCHEMA, accountTable } from './account-table.ts'
 import { AUDIT_SCHEMA, auditTable } from './audit-table.ts'
+import { CERTIFICATE_SCHEMA, certificateTable } from './certificate-table.ts'
 import { CREDENTIAL_SCHEMA, credentialTable, idempotencyTable, secretTable } from './credential-tables.ts'
 import { DATASET_SCHEMA, datasetOrphanTable, datasetTable, shareTable, tagTable } from './dataset-tables.ts'
 import { LEDGER_SCHEMA, ledgerTable, usageTable } from './ledger-tables.ts'
+import { OUTBOX_SCHEMA, outboxTable } from './outbox-table.ts'
 import { memberTable, PROJECT_SCHEMA, projectTable, requestTable } from './project-tables.ts'
 import { SEARCH_SCHEMA, searchIndex } from './search-index.ts'
 
@@ -17,6 +20,8 @@ export const TENANCY_SCHEMA = [
   SEARCH_SCHEMA,
   LEDGER_SCHEMA,
   AUDIT_SCHEMA,
+  CERTIFICATE_SCHEMA,
+  OUTBOX_SCHEMA,
 ].join('')
 
 export type TenancyTables = ReturnType<typeof tenancyTables>
@@ -38,5 +43,7 @@ export function tenancyTables(db: Db) {
     ledger: ledgerTable(db),
     usage: usageTable(db),
     audit: auditTable(db),
+    certificates: certificateTable(db),
+    outbox: outboxTable(db),
   }
 }
