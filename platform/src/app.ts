@@ -5,6 +5,8 @@
 import { randomUUID } from 'node:crypto'
 import { fastifyCookie } from '@fastify/cookie'
 import { type FastifyBaseLogger, type FastifyPluginAsync, fastify, LogController } from 'fastify'
+import { TransferSlots } from './files/transfer-slots.ts'
+import { HOPSWORKS_PREFIX, hopsworksApi } from './hopsworks/api.ts'
 import { conventions } from './plugins/conventions.ts'
 import { sendFailure } from './plugins/errors.ts'
 import { idempotency } from './plugins/idempotency.ts'
@@ -17,6 +19,8 @@ import { auditRoutes } from './routes/audit.ts'
 import { passwordRoutes, sessionRoutes } from './routes/auth.ts'
 import { datasetRoutes } from './routes/datasets.ts'
 import { discoveryRoutes } from './routes/discovery.ts'
+import { fileContentRoutes } from './routes/file-content.ts'
+import { fileRoutes, fileTagRoutes } from './routes/files.ts'
 import { keyRoutes } from './routes/keys.ts'
 import { memberRoutes } from './routes/members.ts'
 import { oidcRoutes } from './routes/oidc.ts'
@@ -27,6 +31,8 @@ import { secretRoutes } from './routes/secrets.ts'
 import { serviceRoutes } from './routes/service.ts'
 import { shareRoutes } from './routes/shares.ts'
 import { tagRoutes } from './routes/tags.ts'
+import { trashRoutes } from './routes/trash.ts'
+import { uploadRoutes } from './routes/uploads.ts'
 import { userRoutes } from './routes/users.ts'
 import { API_PREFIX, type App, type Services } from './services.ts'
 
@@ -44,6 +50,11 @@ const NATIVE_ROUTES: readonly ((app: App) => void | Promise<void>)[] = [
   datasetRoutes,
   shareRoutes,
   tagRoutes,
+  fileRoutes,
+  fileContentRoutes,
+  fileTagRoutes,
+  uploadRoutes,
+  trashRoutes,
   quotaRoutes,
   auditRoutes,
   activityRoutes,
@@ -65,6 +76,7 @@ export function buildApp(services: Services, log: FastifyBaseLogger): App {
     pluginTimeout: 0,
   })
   app.decorate('services', services)
+  app.decorate('transfers', new TransferSlots(services.limits))
   app.register(fastifyCookie, { hook: false })
   validation(app)
   conventions(app)
@@ -77,5 +89,6 @@ export function buildApp(services: Services, log: FastifyBaseLogger): App {
     const plugin: FastifyPluginAsync = async scope => routes(scope)
     app.register(plugin, { prefix: API_PREFIX })
   }
+  app.register(hopsworksApi, { prefix: HOPSWORKS_PREFIX })
   return app
 }

@@ -19,6 +19,10 @@ export const LIMITS = {
   connections: 4096,
   /** Open event streams of one account; one more is RATE_LIMITED. */
   streamsPerAccount: 16,
+  /** Uploads, downloads, copies and archives in progress, of 2 to about 20 MiB each; one more is BUSY. */
+  transfers: 128,
+  /** Of these, one account's; one more is RATE_LIMITED. */
+  transfersPerAccount: 32,
 }
 export type Limits = Readonly<typeof LIMITS>
 

@@ -52,6 +52,7 @@ export function needsText(needs: Policy['needs']): string {
   return needs.length === 0 ? 'any credential' : needs.join(', ')
 }
 
+/** A route that streams its body has no schema for it, and names its type as `consumes`. */
 const describe: SwaggerTransform = ({ schema = {}, url, route }) => {
   const declared = route.config?.policy
   if (declared === undefined || !url.startsWith(API_PREFIX)) return { url, schema: { hide: true } }
@@ -62,6 +63,7 @@ const describe: SwaggerTransform = ({ schema = {}, url, route }) => {
       operationId: action,
       tags: [object],
       ...schema,
+      ...(schema.consumes && { body: { type: 'string', format: 'binary' } }),
       description: `${schema.description ?? ''} Needs ${needsText(needs)}.`.trim(),
       security: needs === 'nothing' ? [] : [{ token: [] }],
       response: Object.assign({}, schema.response, FAILURES),
