@@ -10,7 +10,8 @@
  *
  * A frame without entries is a vote: what a member must remember besides its entries. Its payload is f64 term
  * · f64 vote. The latest counts; each segment begins with it, so that it outlives the segments before, and
- * ends with two places for one that lay in segments behind it which were taken back.
+ * ends with two places for a second copy, which outlives damage to the first and segments that are taken
+ * back. Its header says where the log ended then: the next index and the last term.
  *
  * A frame that begins at an earlier index than the entries before it takes them back from there on. The
  * highest bit of `entries` marks configurations: with one entry, that entry is one; without, the payload
@@ -149,6 +150,13 @@ export function wasSettled(bytes: Buffer, at: number, salt: Buffer): boolean {
     if ((decodeFrame(bytes, place, salt)?.settled ?? 0) > at) return true
   }
   return false
+}
+
+/** Where the first sound frame from `at` on starts; the end of the bytes if there is none. */
+export function nextFrameAt(bytes: Buffer, at: number, salt: Buffer): number {
+  let place = aligned(at)
+  while (place < bytes.length && decodeFrame(bytes, place, salt) === undefined) place += ALIGNMENT
+  return place
 }
 
 export function aligned(bytes: number): number {

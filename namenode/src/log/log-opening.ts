@@ -36,7 +36,8 @@ export class LogOpening {
   run(): void {
     const names = this.#disk.list().filter(name => name.endsWith('.log'))
     for (const [position, name] of names.entries()) this.#openOrLetGo(name, names[position + 1])
-    this.#cutTornEnd()
+    // What the store has applied was synced: an end before that is damage, and stays as it was found.
+    if (this.#contents.lastIndex >= this.#baseIndex) this.#cutTornEnd()
   }
 
   #openOrLetGo(name: string, next: string | undefined): void {

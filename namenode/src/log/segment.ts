@@ -34,7 +34,7 @@ export interface StoredConfiguration {
 }
 
 /**
- * The last bytes of a segment are two places for a vote that lay in a later segment which was taken back.
+ * The last bytes of a segment are two places for a copy of the latest vote, far from its frame.
  * They are written in turns, so that a torn write leaves the other, and never run out.
  */
 const SLOTS = 2
@@ -74,8 +74,10 @@ export class Segment {
     this.end += aligned(frame.length)
   }
 
-  appendVote(vote: StoredVote): void {
-    this.append(encodeVote(vote), this.#voteFacts(vote))
+  /** Writes it twice, since no other member could tell it again. The log ends at this index and term. */
+  appendVote(vote: StoredVote, lastIndex: number, lastTerm: number): void {
+    this.append(encodeVote(vote), { ...this.#voteFacts(vote), firstIndex: lastIndex + 1, term: lastTerm })
+    this.keepVote(vote)
   }
 
   /** Puts a configuration at the beginning, for the time when the segment of its entry is gone. */
@@ -88,6 +90,8 @@ export class Segment {
   keepVote(vote: StoredVote): void {
     const frame = encodeVote(vote)
     sealFrame(frame, this.header.salt, { ...this.#voteFacts(vote), settled: 0 })
+    // Votes between two syncs share a place: the other one holds the last that is durable.
+    if (this.#hasUnsyncedVote) this.#nextSlot = (this.#nextSlot + 1) % SLOTS
     this.file.write(frame, this.#slotAt(this.#nextSlot))
     this.#hasUnsyncedVote = true
     this.#nextSlot = (this.#nextSlot + 1) % SLOTS
@@ -104,6 +108,13 @@ export class Segment {
       votes.push(vote)
     }
     return votes
+  }
+
+  /** True if the places hold the latest vote for certain: the first is sound, the second sound or unused. */
+  hasSoundSlots(all: Buffer): boolean {
+    const isSound = (slot: number): boolean =>
+      decodeFrame(all, this.#slotAt(slot), this.header.salt) !== undefined
+    return isSound(0) && (isSound(1) || all.subarray(this.#slotAt(1)).every(byte => byte === 0))
   }
 
   /** Fills with zeros what lies behind the last frame, up to a place. */

@@ -45,6 +45,8 @@ export class SegmentedLog {
   readonly #contents = new LogContents()
   /** Times that the disk was asked to make something durable. */
   syncs = 0
+  /** Starts the measurement of a sync and returns what ends it. */
+  timeSync: (() => () => void) | undefined
   /** Bytes of frames written since the log was opened. */
   appendedBytes = 0
   /** What opening had to cut off, in bytes; 0 normally. */
@@ -96,11 +98,10 @@ export class SegmentedLog {
 
   /** Opens the segments and checks every frame. An empty log starts behind `baseIndex`. Throws CORRUPT. */
   async open(baseIndex: number, baseTerm: number): Promise<void> {
-    const segments = this.#read(baseIndex, baseTerm)
-    checkCovers(this.#contents, segments[0]?.header.firstIndex, baseIndex)
-    this.#segments = segments
+    this.#read(baseIndex, baseTerm)
+    checkCovers(this.#contents, this.#segments[0]?.header.firstIndex, baseIndex)
     this.#prepareSpare()
-    if (segments.length === 0) await this.roll()
+    if (this.#segments.length === 0) await this.roll()
   }
 
   /**
@@ -108,7 +109,7 @@ export class SegmentedLog {
    * unless it leads through the snapshot's last entry. May be repeated after a crash. Throws CORRUPT.
    */
   async openBehindSnapshot(base: TermStart, configurations: readonly StoredConfiguration[]): Promise<void> {
-    this.#segments = this.#read(base.firstIndex, base.term)
+    this.#read(base.firstIndex, base.term)
     this.#prepareSpare()
     const { terms, lastIndex } = this.#contents
     const leadsThrough = lastIndex >= base.firstIndex && terms.at(base.firstIndex) === base.term
@@ -134,15 +135,16 @@ export class SegmentedLog {
     }
   }
 
-  #read(baseIndex: number, baseTerm: number): Segment[] {
+  #read(baseIndex: number, baseTerm: number): void {
     this.#disk.remove(SPARE_NAME)
     for (const name of this.#disk.list()) if (name.endsWith(CUT_ENDING)) this.#disk.remove(name)
     this.#contents.startBehind(baseIndex, baseTerm)
     const opening = new LogOpening(this.#disk, this.#contents, baseIndex)
+    // Before anything can throw, so that `close` finds what was opened.
+    this.#segments = opening.segments
     opening.run()
     this.tornBytes = opening.tornBytes
     this.letGo = opening.letGo
-    return opening.segments
   }
 
   /** True if a frame with so much payload fits without a new segment. */
@@ -173,7 +175,7 @@ export class SegmentedLog {
     const { bytes, header } = encodeSegmentHeader(firstIndex, this.lastTerm)
     file.write(bytes, 0)
     const segment = new Segment(nameOf(firstIndex), file, header)
-    if (this.vote !== undefined) segment.appendVote(this.vote)
+    if (this.vote !== undefined) segment.appendVote(this.vote, this.lastIndex, this.lastTerm)
     for (const configuration of this.configurations) segment.repeatConfiguration(configuration)
     segment.syncNow()
     this.syncs += 1
@@ -238,7 +240,7 @@ export class SegmentedLog {
   appendVote(vote: StoredVote): void {
     assert(this.fitsVote, 'the vote fits')
     assert(this.vote === undefined || isLaterVote(vote, this.vote), 'a vote is never taken back')
-    this.#segments.at(-1)?.appendVote(vote)
+    this.#segments.at(-1)?.appendVote(vote, this.lastIndex, this.lastTerm)
     this.#contents.noteVote(vote)
   }
 
@@ -249,7 +251,11 @@ export class SegmentedLog {
     const segment = this.#segments.at(-1)
     assert(segment !== undefined, 'the log is open')
     this.syncs += 1
-    segment.sync(done)
+    const end = this.timeSync?.()
+    segment.sync(error => {
+      end?.()
+      done(error)
+    })
   }
 
   /** Entries from `from` on, in order. The bytes are valid until the next step. */
