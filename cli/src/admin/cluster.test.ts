@@ -49,6 +49,9 @@ t.test(
     t.match(await first.run('admin', 'cluster', 'status'), { code: 1, out: /Member 2 has not joined yet/ })
     newcomer = new Running([...words, '--metrics-port', '0'])
     await untilSound(first, '1 2')
+    const agree = async () =>
+      /^Members 1, 2 agree on all \d+ rows/.test((await first.run('admin', 'verify')).out)
+    await until('their states are compared, over TLS', agree, WAIT_MS)
     await done(other, 'admin', 'cluster', 'transfer', '2')
     const input = 'x'.repeat(200_000)
     t.match(
@@ -80,6 +83,7 @@ t.test('a wiped member of `up` is replaced, and a backup is restored onto the gr
   process.kill(pid, 'SIGKILL')
   await until('it refuses to start', () => up.err.includes('its state is gone'), WAIT_MS)
   t.match(await home.run('admin', 'cluster', 'status'), { code: 1, out: /cluster replace 2/ })
+  t.match(await home.run('admin', 'verify'), { code: 1, out: /Member 2 was not compared/ })
   t.match(await home.run('admin', 'cluster', 'remove', '1'), { code: 1, err: /no majority/ })
   t.match(await done(home, 'admin', 'cluster', 'replace', '2'), /Member 4 has taken the place of member 2/)
   await untilSound(home, '1 3 4')

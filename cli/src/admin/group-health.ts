@@ -41,6 +41,7 @@ function troublesOf(member: MemberAnswer, leader: GroupStatus | undefined): stri
       isNew ? 'It may still be fetching the state.' : remedy,
     ]
   }
+  if (status.troubles.length > 0) return status.troubles.map(trouble => `Member ${id}: ${trouble}`)
   if (part === 'voter' && !votes) return [`Member ${id} gets its vote when it has caught up.`]
   const behind = (leader?.committed ?? 0) - status.applied
   return behind > BEHIND_MAX ? [`Member ${id} is ${behind} entries behind and catches up.`] : []

@@ -13,6 +13,11 @@ export const ADMIN_COMMANDS: readonly CommandRow[] = [
     load: () => import('../admin/cluster.ts'),
   },
   {
+    name: 'verify',
+    sentence: 'Compare the metadata of all namenodes of the group.',
+    load: () => import('../admin/verify.ts'),
+  },
+  {
     name: 'init',
     sentence: 'Make the authority of a cluster, for TLS between its nodes.',
     load: () => import('../admin/init.ts'),

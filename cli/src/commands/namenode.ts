@@ -8,7 +8,7 @@ import { ensureToken, privateFolder } from '../home/secrets.ts'
 import { socketPath } from '../home/socket-path.ts'
 import { parseMember } from '../options/addresses.ts'
 import { defineCommand } from '../options/command.ts'
-import { backupHoldOption, logFormatOption, logLevelOption } from '../options/common.ts'
+import { backupHoldOption, leaseReadsOption, logFormatOption, logLevelOption } from '../options/common.ts'
 import { pkiOption, tlsChoice, tlsOption } from '../options/tls.ts'
 import { runRole } from '../up/role.ts'
 
@@ -92,6 +92,7 @@ export const command = defineCommand({
     tlsOption,
     pkiOption,
     backupHoldOption,
+    leaseReadsOption,
     logLevelOption,
     logFormatOption,
   ],
@@ -139,6 +140,7 @@ export const command = defineCommand({
           tls: tlsChoice(dataFolder, values.tls, values.pki),
           ...(members.length === 0 ? {} : { members }),
           metricsPort: values['metrics-port'],
+          leaseReads: values['lease-reads'],
           backupHoldSeconds: values['backup-hold-hours'] * 3600,
           logLevel: values['log-level'],
           logFormat: values['log-format'],

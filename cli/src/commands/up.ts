@@ -14,6 +14,7 @@ import {
   backupHoldOption,
   homeOption,
   jsonOption,
+  leaseReadsOption,
   logFormatOption,
   logLevelOption,
 } from '../options/common.ts'
@@ -69,6 +70,7 @@ const options = [
   },
   tlsOption,
   backupHoldOption,
+  leaseReadsOption,
   logLevelOption,
   logFormatOption,
   jsonOption,
@@ -101,6 +103,7 @@ export const command = defineCommand({
         datanodes,
         port: values.port,
         metricsPort: values['metrics-port'],
+        leaseReads: values['lease-reads'],
         backupHoldHours: values['backup-hold-hours'],
         logLevel: values['log-level'],
         logFormat: values['log-format'],

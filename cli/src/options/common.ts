@@ -45,3 +45,10 @@ export const logFormatOption = {
   sentence: 'Form of the log: JSON, one object a line, or text for people.',
   setting: true,
 } as const satisfies OptionRow
+
+export const leaseReadsOption = {
+  name: 'lease-reads',
+  type: 'flag',
+  sentence: 'The leader of a group answers reads under a lease: faster, but trusts the speed of clocks.',
+  setting: true,
+} as const

@@ -18,6 +18,7 @@ export interface SpecOptions {
   readonly port: number
   readonly metricsPort: number
   readonly backupHoldHours: number
+  readonly leaseReads: boolean
   readonly logLevel: string
   readonly logFormat: string
   /** Undefined: with TLS where the home has a certificate. */
@@ -81,6 +82,7 @@ function namenodeWords(options: SpecOptions, { port, metricsPort }: RolePorts): 
     ...['--host', LOOPBACK, '--port', String(port), '--metrics-port', String(metricsPort)],
     ...['--token-file', options.layout.tokenFile, ...tlsWords(options)],
     ...['--backup-hold-hours', String(options.backupHoldHours)],
+    ...(options.leaseReads ? ['--lease-reads'] : []),
     ...['--log-level', options.logLevel, '--log-format', options.logFormat],
   ]
 }

@@ -4,7 +4,7 @@
  * `/user/NAME`. Every refusal is an `FsError`.
  */
 
-import { isFsError } from '@hopbine/common/base/errors.ts'
+import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { getAcl, SET_ACL, setAcl } from '@hopbine/common/protocol/acl.ts'
 import * as metadata from '@hopbine/common/protocol/metadata.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
@@ -60,11 +60,15 @@ export class FileSystem {
 
   /** Opens a session. UNAVAILABLE when nothing answers, UNAUTHENTICATED for a wrong token. */
   static async connect(options: Options.ConnectOptions = {}): Promise<FileSystem> {
+    const { reads = { level: 'linearizable' } } = options
+    const spreading = reads.level === 'linearizable' ? undefined : await import('../replicas/spread-reads.ts')
+    spreading?.checkReadLevel(reads)
     const rpc = await connectSession(options)
+    const caller = spreading === undefined ? rpc : new spreading.SpreadReads(rpc, reads)
     const who = await rpc.welcome()
     const home = homeOf(who.user)
     const leases = new LeaseRenewer(rpc)
-    const session = { rpc, blocks: new BlockPool(), leases, home, umask: options.umask ?? UMASK }
+    const session = { rpc: caller, blocks: new BlockPool(), leases, home, umask: options.umask ?? UMASK }
     return new FileSystem(session, rpc, who)
   }
 
@@ -85,11 +89,24 @@ export class FileSystem {
   close(): void {
     this.#session.leases.stop()
     this.#session.blocks.close()
+    this.#session.rpc.close?.()
     this.#rpc.close()
   }
 
   [Symbol.dispose](): void {
     this.close()
+  }
+
+  /** Place in the log of the newest state that this session has seen: a token for `readAtLeast`. */
+  get index(): number {
+    return this.#rpc.index
+  }
+
+  /** From now on this session sees everything that another one had seen at its `index`. */
+  readAtLeast(index: number): void {
+    if (!Number.isSafeInteger(index) || index < 0)
+      throw new FsError('INVALID_ARGUMENT', `${index} is no index`)
+    this.#rpc.noteIndex(index)
   }
 
   /** Where relative paths start. It need not exist. */

@@ -11,7 +11,20 @@ export interface ProjectCertificate {
   readonly root: string
 }
 
+/**
+ * How fresh statuses, listings, ACLs and totals must be. Below `linearizable` all members of the group answer
+ * in turn, observers too; a session still reads its own writes and never goes back in time.
+ */
+export type ReadLevel =
+  | { readonly level: 'linearizable' }
+  /** At least `FileSystem.index`, however old that is. */
+  | { readonly level: 'at-least-index' }
+  /** Also every write that anybody had acknowledged so many milliseconds before the call. */
+  | { readonly level: 'bounded-staleness'; readonly maxStalenessMs: number }
+
 export interface ConnectOptions {
+  /** Default: linearizable. */
+  readonly reads?: ReadLevel
   /**
    * Folder of the installation, with `up.json` and `secrets/`. Default `$HOPBINE_HOME`, else `~/.hopbine`.
    */

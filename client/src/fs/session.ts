@@ -7,7 +7,8 @@ import type { BlockPool } from '../blocks/block-pool.ts'
 import type { LeaseRenewer } from './lease-renewer.ts'
 
 export interface Session {
-  readonly rpc: RpcCaller
+  /** `close`: it has connections of its own, to other members than the leader. */
+  readonly rpc: RpcCaller & { close?(): void }
   /** Connections to datanodes. */
   readonly blocks: BlockPool
   readonly leases: LeaseRenewer

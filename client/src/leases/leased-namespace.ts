@@ -4,6 +4,7 @@
  * within a second, and before that whenever anybody else looks.
  */
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import { LeaseClock } from '@hopbine/common/base/lease-clock.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { within } from '@hopbine/common/base/within.ts'
 import { attachQueue, closeQueue, LEASE_TERM_MS, recall } from '@hopbine/common/protocol/directory-leases.ts'
@@ -18,7 +19,6 @@ import type { Reader } from '@hopbine/common/wire/reader.ts'
 import { Detour } from './detour.ts'
 import { footprintOf } from './footprint.ts'
 import { Forwarder } from './forwarder.ts'
-import { LeaseClock } from './lease-clock.ts'
 import { LeaseCounters } from './lease-counters.ts'
 import { LeaseKeeper } from './lease-keeper.ts'
 import { LOCAL, type Local } from './local-operations.ts'

@@ -18,6 +18,7 @@ import { OUTBOX_METHODS } from './outbox.ts'
 import { PERSON_CERTIFICATE_METHODS } from './person-certificates.ts'
 import { PROJECT_METHODS } from './projects.ts'
 import { RAFT_METHODS } from './raft.ts'
+import { REPLICA_METHODS } from './replicas.ts'
 import { REVOCATION_METHODS } from './revocations.ts'
 import { addPrincipal, hello, PUSH, ping } from './session.ts'
 import { failure } from './types.ts'
@@ -44,6 +45,7 @@ const METHODS: readonly Method<unknown, unknown>[] = [
   ...LOCK_METHODS,
   ...MEMBER_METHODS,
   ...RAFT_METHODS,
+  ...REPLICA_METHODS,
   ...CERTIFICATE_METHODS,
 ]
 
@@ -210,8 +212,13 @@ const KNOWN: Record<string, string> = {
   renewLocks: '41042f1033e0',
   closeLocks: 'bf9f4c995711',
   declareOpens: 'acb11a2f485d',
-  tellMember: '9481409dc09a',
-  groupStatus: 'f57b8f435b6a',
+  tellMember: '4069253f1ff7',
+  groupStatus: 'dd51a2c0333e',
+  memberRead: '6811f7c09d43',
+  stateDigest: 'e61ee8db5de4',
+  rebuildState: 'e811a7def334',
+  compareState: '2bd6e1b7aa53',
+  memberRoom: '7b47cf65c8b6',
   transferLeadership: '92ef6b8a8ca9',
   joinCluster: 'bfdd76443126',
   renewCertificate: 'fa25ee995595',

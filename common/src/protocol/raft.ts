@@ -67,7 +67,7 @@ const MESSAGES = [
     record({ ...addressed, accepted: flag, index: int, hintIndex: int, hintTerm: int, hasLost: flag }),
   ],
   ['heartbeat', record({ ...addressed, commit: int, round: int })],
-  ['heartbeat-response', record({ ...addressed, round: int })],
+  ['heartbeat-response', record({ ...addressed, round: int, honoursLease: optional(flag) })],
   [
     'snapshot',
     record({
@@ -144,6 +144,8 @@ export const groupStatus = method(
     applied: int,
     /** Empty: the shard has one namenode and no group. */
     members: list(groupMember),
+    /** What is wrong with this member, in sentences. */
+    troubles: list(text),
   }),
 )
 

@@ -3,7 +3,8 @@
  * versions, and a side that cannot go so low refuses with VERSION_MISMATCH.
  *
  *   1  first: sessions, files, directories, blocks, change feed
- *   2  members that join and leave, resumable snapshots; `hello` names the members of the group
+ *   2  members that join and leave, resumable snapshots; `hello` names the members of the group;
+ *      reads at any member, comparison of states
  *
  * A group also has a cluster version, below which it keeps new commands out of its log: see
  * namenode/src/raft/cluster-version.ts.

@@ -101,6 +101,9 @@ export class RpcClient implements RpcCaller {
   #handles: PrincipalHandles | undefined
   #welcome: HelloResponse | undefined
   #takesTls = false
+  #index = 0
+  /** Of a session made by `pinnedTo`: its server, with what the first session would show there. */
+  #origin: (() => Promise<Seed>) | undefined
   #nextSequence = 1
   /** Numbers of writes without an answer, in order of issue. */
   readonly #unanswered = new Set<number>()
@@ -151,7 +154,22 @@ export class RpcClient implements RpcCaller {
 
   /** Applied index of the newest answer seen. */
   get index(): number {
-    return this.#connection?.index ?? 0
+    return Math.max(this.#index, this.#connection?.index ?? 0)
+  }
+
+  /** An answer with this index was seen elsewhere. */
+  noteIndex(index: number): void {
+    this.#index = Math.max(this.index, index)
+  }
+
+  /**
+   * Another session of the same principal that stays with one of `seeds`, and gives it up when it is silent.
+   */
+  pinnedTo(seed: Seed): RpcClient {
+    const { actAs } = this.#options
+    const pinned = new RpcClient({ ...seed, ...(actAs && { actAs }), isPinned: true, retryMs: 0 })
+    pinned.#origin = () => this.#proven(seed)
+    return pinned
   }
 
   /**
@@ -258,10 +276,9 @@ export class RpcClient implements RpcCaller {
   }
 
   async #openAt(seed: Seed): Promise<Connection> {
-    const { actAs, proofFor } = this.#options
+    const { actAs } = this.#options
     const choice = this.#choice
-    const needsProof = proofFor !== undefined && choice.isLearned(seed)
-    const { address, token } = needsProof ? provenSeed(seed, await proofFor(this.#takesTls)) : seed
+    const { address, token } = await (this.#origin?.() ?? this.#proven(seed))
     const greeting: HelloRequest = {
       version: PROTOCOL_VERSION,
       versionOldest: PROTOCOL_VERSION_OLDEST,
@@ -284,10 +301,10 @@ export class RpcClient implements RpcCaller {
         if (wasAlone && choice.isGroup && this.#connection?.isOpen) this.#connection.watch(GROUP_SILENT_MS)
       },
     }
-    const connectMs = choice.isGroup ? GROUP_SILENT_MS : undefined
+    const connectMs = choice.isGroup || this.#origin ? GROUP_SILENT_MS : undefined
     const { connection, welcome } = await Connection.open(address, greeting, events, connectMs)
     if (welcome.group !== undefined) this.#learn(seed, welcome.group)
-    if (choice.isGroup) connection.watch(GROUP_SILENT_MS)
+    if (choice.isGroup || this.#origin) connection.watch(GROUP_SILENT_MS)
     try {
       if (this.#closed) throw new FsError('CANCELLED', 'the client was closed')
       for (const prepare of this.#preparations) await prepare(connection)
@@ -295,11 +312,18 @@ export class RpcClient implements RpcCaller {
       connection.close(isFsError(error, 'NOT_LEADER') ? error : undefined)
       throw error
     }
+    this.noteIndex(connection.index)
     this.#connection = connection
     this.#seed = seed
     this.#handles = new PrincipalHandles(connection)
     this.#welcome = welcome
     return connection
+  }
+
+  async #proven(seed: Seed): Promise<Seed> {
+    const { proofFor } = this.#options
+    const needsProof = proofFor !== undefined && this.#choice.isLearned(seed)
+    return needsProof ? provenSeed(seed, await proofFor(this.#takesTls)) : seed
   }
 
   #learn(seed: Seed, group: ServerGroup): void {

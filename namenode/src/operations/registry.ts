@@ -7,6 +7,7 @@ import { addBlock } from './add-block.ts'
 import { append } from './append.ts'
 import { applyQueue } from './apply-queue.ts'
 import { beginRewrite } from './begin-rewrite.ts'
+import { checkState } from './check-state.ts'
 import { chmod } from './chmod.ts'
 import { chown } from './chown.ts'
 import { closeQueue } from './close-queue.ts'
@@ -150,6 +151,7 @@ const INTERNAL: readonly WriteOperation[] = [
   revokeQueue,
   tendProjects,
   noteSoftState,
+  checkState,
 ]
 
 const READS: readonly ReadOperation[] = [

@@ -7,6 +7,7 @@ import type {
   Heartbeat,
   InstallSnapshot,
   MemberId,
+  Message,
   SnapshotFacts,
   Unsigned,
 } from './messages.ts'
@@ -44,7 +45,7 @@ export function acceptHeartbeat(state: MemberState, { from, commit, round }: Hea
     state.send({ ...answerTo(from, 0), accepted: false, hintIndex, hintTerm, hasLost: true })
   }
   // It promises nothing that the disk must hold, so it never waits for the disk.
-  state.send({ type: 'heartbeat-response', to: from, round })
+  state.send({ type: 'heartbeat-response', to: from, round, honoursLease: state.settings.leaseMs > 0 })
 }
 
 /** Returns the snapshot if the state machine must be replaced by it (paper, section 7, figure 13). */
@@ -62,6 +63,15 @@ export function acceptSnapshot(state: MemberState, message: InstallSnapshot): Sn
   }
   accept(state, from, log.committed)
   return isBehind ? snapshot : undefined
+}
+
+/** A leader of an earlier term learns of this one by the answer, and its followers are free (thesis 9.6). */
+export function answerStale(state: MemberState, message: Message): void {
+  if (isFromLeader(message)) state.send({ ...answerTo(message.from, 0), accepted: false })
+}
+
+export function isFromLeader({ type }: Message): boolean {
+  return type === 'append' || type === 'heartbeat' || type === 'snapshot'
 }
 
 function accept(state: MemberState, to: MemberId, index: number): void {

@@ -92,9 +92,10 @@ export class Leadership {
     if (response.from === this.#successor) this.#finishHandover()
   }
 
-  handleHeartbeatResponse({ from, round }: HeartbeatResponse): void {
+  handleHeartbeatResponse({ from, round, honoursLease }: HeartbeatResponse): void {
     const progress = this.#replication.progressOf(from)
     if (progress === undefined) return
+    if (!honoursLease) this.reads.forfeitLease()
     progress.noteHeartbeat(round)
     this.#replication.askAfterHeartbeat(from, progress)
     this.#settleReads()

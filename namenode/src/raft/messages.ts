@@ -110,6 +110,8 @@ export interface Heartbeat extends Addressed {
 export interface HeartbeatResponse extends Addressed {
   readonly type: 'heartbeat-response'
   readonly round: number
+  /** The sender waits a whole election time before it helps another leader, whatever happens. */
+  readonly honoursLease?: boolean | undefined
 }
 
 /** The driver streams the snapshot itself and steps this when the whole of it is durable at the follower. */

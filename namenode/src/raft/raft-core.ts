@@ -15,7 +15,7 @@
 import { assert } from '@hopbine/common/base/assert.ts'
 import { Candidacy, type ElectionResult, grantsVote } from './candidacy.ts'
 import { type Configuration, membersOf } from './configuration.ts'
-import { acceptAppend, acceptHeartbeat, acceptSnapshot } from './follower.ts'
+import { acceptAppend, acceptHeartbeat, acceptSnapshot, answerStale, isFromLeader } from './follower.ts'
 import { Handout } from './handout.ts'
 import { Leadership, type ReadRefusal, type Refusal } from './leadership.ts'
 import { MemberState } from './member-state.ts'
@@ -44,6 +44,7 @@ export class RaftCore {
   #candidacy: Candidacy | undefined
   #leadership: Leadership | undefined
   readonly #handout: Handout
+  #isRetired = false
 
   constructor(options: RaftOptions) {
     const { id, settings, hardState, reader, random, trace } = options
@@ -207,6 +208,17 @@ export class RaftCore {
     return this.#handout.isDiskStalled
   }
 
+  /** True while the log lacks what this member once acknowledged. */
+  get hasLostEntries(): boolean {
+    return this.#state.promised !== undefined
+  }
+
+  /** Its state machine cannot be trusted: it never leads again. Its log and its vote still count. */
+  retire(): void {
+    this.#isRetired = true
+    if (this.role !== 'follower') this.#becomeFollower(this.term, NOBODY)
+  }
+
   /** What a snapshot of the state after an applied entry stands for. */
   describe(index: number): SnapshotFacts {
     const term = this.termAt(index)
@@ -219,7 +231,7 @@ export class RaftCore {
     assert(message.to === this.#state.id, 'the message is for this member')
     if (message.type === 'vote-request') return this.#stepVoteRequest(message)
     if (message.type === 'vote-response') return this.#stepVoteResponse(message)
-    if (message.term < this.term) return this.#answerStale(message)
+    if (message.term < this.term) return answerStale(this.#state, message)
     this.#state.tracer?.received(message)
     const leads = isFromLeader(message)
     if (message.term > this.term) this.#becomeFollower(message.term, leads ? message.from : NOBODY)
@@ -251,7 +263,7 @@ export class RaftCore {
   get #mayStand(): boolean {
     const { membership, id, log, promised } = this.#state
     const isIdle = this.#leadership === undefined && this.#handout.snapshot === undefined
-    const isFree = isIdle && promised === undefined
+    const isFree = isIdle && promised === undefined && !this.#isRetired
     return isFree && !this.#handout.isDiskStalled && membership.mayStand(id, log.committed)
   }
 
@@ -313,15 +325,6 @@ export class RaftCore {
       default:
         assert(false, `${message.type} is handled before`)
     }
-  }
-
-  /**
-   * A leader of an earlier term learns of this one by the answer, and its followers are free (thesis 9.6).
-   */
-  #answerStale(message: Message): void {
-    if (!isFromLeader(message)) return
-    const { from: to } = message
-    this.#state.send({ type: 'append-response', to, ...REFUSED_AS_STALE })
   }
 
   #hearLeader(from: MemberId): void {
@@ -389,9 +392,3 @@ export class RaftCore {
     }
   }
 }
-
-function isFromLeader({ type }: Message): boolean {
-  return type === 'append' || type === 'heartbeat' || type === 'snapshot'
-}
-
-const REFUSED_AS_STALE = { accepted: false, index: 0, hintIndex: 0, hintTerm: 0, hasLost: false } as const

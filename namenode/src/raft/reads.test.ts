@@ -10,7 +10,7 @@ const stored = {
   hintTerm: 0,
   hasLost: false,
 } as const
-const heard = { type: 'heartbeat-response', to: 1, term: 1 } as const
+const heard = { type: 'heartbeat-response', to: 1, term: 1, honoursLease: true } as const
 const bytes = new Uint8Array(1)
 const readsOf = (member: TestMember): Array<[number, number]> =>
   member.readys
@@ -130,6 +130,16 @@ t.test('a leader that asked another to stand has no lease any more', async t => 
   const round = leader.take('heartbeat').at(-1)?.round ?? 0
   leader.step({ ...heard, from: 2, round })
   leader.core.handOver(2)
+  leader.core.read(1, leader.nowMs)
+  t.same(readsOf(leader.settle()), [])
+})
+
+t.test('no lease serves a read of a follower, or holds beside a member that does not honour it', async t => {
+  const leader = leaderOf({ leaseMs: 300 }).tick(1)
+  const round = leader.take('heartbeat').at(-1)?.round ?? 0
+  leader.step({ ...heard, from: 2, round }, { type: 'read-request', from: 2, to: 1, term: 1, token: 9 })
+  t.same(leader.take('read-response'), [], 'the leader may have been paused since it looked at its clock')
+  leader.step({ ...heard, from: 3, round, honoursLease: false })
   leader.core.read(1, leader.nowMs)
   t.same(readsOf(leader.settle()), [])
 })

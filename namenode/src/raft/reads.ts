@@ -33,7 +33,7 @@ export class Reads {
   #count = 0
   #lastRound = 0
   #leaseEndMs = Number.NEGATIVE_INFINITY
-  /** A successor was asked to stand: from now on no lease speaks against its election. */
+  /** A successor was asked to stand, or a member does not honour leases: none holds from now on. */
   #isLeaseForfeit = false
 
   constructor(state: MemberState) {
@@ -47,7 +47,8 @@ export class Reads {
 
   /** False if too many wait already. */
   add(token: number, origin: MemberId): boolean {
-    if (this.#hasLease) {
+    // Only the leader's own caller brings a fresh look at the clock: a message may have waited out a pause.
+    if (origin === NOBODY && this.#hasLease) {
       this.#confirm({ token, origin }, this.#state.log.committed)
       return true
     }

@@ -6,14 +6,17 @@
  * In a group of this member alone what its own disk has is committed, so the log is applied at start and the
  * core begins behind it. Who needs a snapshot fetches it beside this and starts again with it.
  */
+
 import { assert } from '@hopbine/common/base/assert.ts'
-import { FsError } from '@hopbine/common/base/errors.ts'
+import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
 import { type Configuration, makeConfiguration, membersOf } from '../raft/configuration.ts'
 import type { MembershipChange } from '../raft/membership.ts'
 import {
+  type Entry,
   type InstallSnapshot,
+  type LogEnd,
   type MemberId,
   type Message,
   NOBODY,
@@ -24,12 +27,15 @@ import type { Ready } from '../raft/ready.ts'
 import { DEFAULT_SETTINGS } from '../raft/settings.ts'
 import type { Consensus, ConsensusEvents } from './consensus.ts'
 import { ProposalBatches } from './proposal-batches.ts'
+import { type ReadIndexDone, ReadRequests } from './read-requests.ts'
 import { ReadyWriter } from './ready-writer.ts'
 import { configurationsOf, entryOf } from './stored-entries.ts'
 
 const SELF: MemberId = 1
 /** A leader asks so seldom whether members that needed a snapshot have it, in ticks. */
 const SNAPSHOT_TICKS = 40
+/** Followers wait at least nine ticks of 50 ms: this leaves room for clocks whose speeds differ by 20 %. */
+const LEASE_MS = 350
 
 export interface RaftConsensusOptions {
   /** Everything in it was applied. */
@@ -51,6 +57,11 @@ export interface GroupOptions {
   readonly appliedIndex: number
   /** Encodes the message before it returns: the bytes of entries are only lent. It may get lost. */
   send(message: Message): void
+  /** Where the log ended before it was mended. */
+  readonly promised?: LogEnd | undefined
+  readonly leaseReads?: boolean | undefined
+  /** An entry that was sound cannot be read any more: the log must be opened again, which mends it. */
+  onLogDamaged?(): void
 }
 
 export interface ConsensusFacts {
@@ -64,6 +75,8 @@ export interface ConsensusFacts {
   matchedOf(id: MemberId): number
   /** A change of membership is not committed to its end. */
   readonly isChanging: boolean
+  readonly isDiskStalled: boolean
+  readonly hasLostEntries: boolean
   hasCaughtUp(id: MemberId): boolean
   /** What the state after an applied entry stands for; undefined if the log has forgotten the entry. */
   describe(index: number): SnapshotFacts | undefined
@@ -81,10 +94,8 @@ export class RaftConsensus implements Consensus {
   /** It leads, and has committed an entry of its own term. */
   #serves = false
   #isPlanned = false
-  #nowMs = 0
   #ticks = 0
-  #lastToken = 0
-  readonly #confirming = new Map<number, (isConfirmed: boolean) => void>()
+  readonly #reads: ReadRequests
   /** Who waits for this member to lead. */
   #candidature: { resolve(): void; reject(error: Error): void } | undefined
 
@@ -92,6 +103,7 @@ export class RaftConsensus implements Consensus {
     this.#group = group
     this.#log = log
     this.#events = events
+    this.#reads = new ReadRequests(random())
     const { lastIndex, lastTerm, vote } = log
     // A log without a vote is that of a restored backup.
     const term = Math.max(vote?.term ?? 0, lastTerm, appliedTerm)
@@ -110,8 +122,8 @@ export class RaftConsensus implements Consensus {
     })
     this.#core = new RaftCore({
       id: group?.self ?? SELF,
-      settings: DEFAULT_SETTINGS,
-      hardState,
+      settings: { ...DEFAULT_SETTINGS, leaseMs: group?.leaseReads ? LEASE_MS : 0 },
+      hardState: group?.promised === undefined ? hardState : { ...hardState, promised: group.promised },
       log:
         group === undefined
           ? { baseIndex: lastIndex, baseTerm: Math.max(lastTerm, appliedTerm), runs: [], lastIndex }
@@ -120,11 +132,7 @@ export class RaftConsensus implements Consensus {
         group === undefined
           ? [{ index: lastIndex, configuration: makeConfiguration([SELF]) }]
           : configurationsOf(log, group.voters, group.appliedIndex),
-      // What the log forgot only a snapshot can bring.
-      reader: {
-        read: (from, to, bytesMax) =>
-          from < log.firstIndex ? undefined : log.readSome(from, to, bytesMax).map(entryOf),
-      },
+      reader: { read: (from, to, bytesMax) => this.#readEntries(from, to, bytesMax) },
       random,
     })
   }
@@ -197,23 +205,26 @@ export class RaftConsensus implements Consensus {
 
   /** Time passed: one tick, at `nowMs` on a clock that never goes back. */
   tick(nowMs: number): void {
-    this.#nowMs = nowMs
+    this.#reads.tick()
     this.#core.tick(nowMs)
     this.#askAfterSnapshots()
     this.#noteStep()
   }
 
   /**
-   * Calls back with true when it is certain that this member led after this call, with false when it cannot
-   * be told (thesis 6.4). Whatever was read before the call is then no older than anything that was
-   * acknowledged.
+   * Calls back with an index that covers everything acknowledged before this call (thesis 6.4); a member that
+   * does not lead asks the leader. `nowMs` is on the clock of `tick`.
    */
-  confirmLeading(done: (isConfirmed: boolean) => void): void {
-    if (!this.isLeader) return done(false)
-    const token = ++this.#lastToken
-    this.#confirming.set(token, done)
-    if (this.#core.read(token, this.#nowMs) !== undefined) return this.#confirmed(token, false)
+  readIndex(nowMs: number, done: ReadIndexDone): void {
+    const token = this.#reads.add(done, this.isLeader)
+    if (this.#core.read(token, nowMs) !== undefined) return this.#reads.settle(token, undefined)
     this.#plan(true)
+  }
+
+  /** See `RaftCore.retire`. */
+  retire(): void {
+    this.#core.retire()
+    this.#noteStep()
   }
 
   /** Asks another voter to lead. False if that cannot be. */
@@ -246,6 +257,8 @@ export class RaftConsensus implements Consensus {
       configuration,
       matchedOf,
       isChanging,
+      isDiskStalled: this.#core.isDiskStalled,
+      hasLostEntries: this.#core.hasLostEntries,
       hasCaughtUp,
       describe,
     }
@@ -276,7 +289,7 @@ export class RaftConsensus implements Consensus {
     this.#wasLeader = isLeader
     if (!wasLeader || isLeader) return
     this.#serves = false
-    for (const token of [...this.#confirming.keys()]) this.#confirmed(token, false)
+    this.#reads.dropAll()
     this.#events.onDeposed?.(this.leader)
   }
 
@@ -307,16 +320,21 @@ export class RaftConsensus implements Consensus {
     if (ready === undefined) return
     assert(ready.snapshot === undefined, 'a snapshot that is needed is fetched before it is stepped')
     for (const message of ready.messages) this.#group?.send(message)
-    for (const { token } of ready.reads) this.#confirmed(token, true)
-    for (const token of ready.droppedReads) this.#confirmed(token, false)
+    for (const { token, index } of ready.reads) this.#reads.settle(token, index)
+    for (const token of ready.droppedReads) this.#reads.settle(token, undefined)
     if (ready.mustSync || this.#writer.isBusy) this.#writer.save(ready)
     else this.#finish(ready)
   }
 
-  #confirmed(token: number, isConfirmed: boolean): void {
-    const done = this.#confirming.get(token)
-    this.#confirming.delete(token)
-    done?.(isConfirmed)
+  /** What the log forgot, or cannot read, only a snapshot can bring. */
+  #readEntries(from: number, to: number, bytesMax: number): Entry[] | undefined {
+    try {
+      return from < this.#log.firstIndex ? undefined : this.#log.readSome(from, to, bytesMax).map(entryOf)
+    } catch (error) {
+      if (!isFsError(error, 'CORRUPT') || this.#group?.onLogDamaged === undefined) throw error
+      this.#group.onLogDamaged()
+      return undefined
+    }
   }
 
   #onSaved(refusal: FsError | undefined): void {

@@ -5,6 +5,7 @@
 
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
+import { LeaseClock } from '@hopbine/common/base/lease-clock.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { decodeFailure } from '@hopbine/common/rpc/connection.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
@@ -19,6 +20,7 @@ import type { Reply } from '../store/sessions.ts'
 import type { Tx } from '../store/tx.ts'
 import { type Command, decodeCommand, type Envelope, encodeCommand } from './command.ts'
 import { type ConsensusFacts, type GroupOptions, RaftConsensus } from './raft-consensus.ts'
+import type { ReadIndexDone } from './read-requests.ts'
 import { StateMachine } from './state-machine.ts'
 
 /** An open SQLite transaction is committed after so long, in milliseconds. */
@@ -68,10 +70,17 @@ export class Replica {
   #pending: Pending[] = []
   #cancelCommit: (() => void) | undefined
   #stopped = false
+  #isRetired = false
+  /** Goes on while the machine sleeps, as leases and bounds of staleness need it. */
+  readonly clock: LeaseClock
+  /** Starts a measurement and returns what ends it. One proposal at a time is measured. */
+  timeProposal: (() => () => void) | undefined
+  #timed: { readonly index: number; end(): void } | undefined
 
   constructor(options: ReplicaOptions) {
     this.#options = options
     this.log = options.log
+    this.clock = LeaseClock.of(options.host.clock)
     this.machine = new StateMachine(options.state)
     const { group } = options
     // Of several members none knows at start how far the others have what its log holds.
@@ -119,9 +128,28 @@ export class Replica {
     return this.#consensus.facts
   }
 
-  /** See `RaftConsensus.confirmLeading`. */
+  /**
+   * Calls back with true when it is certain that this member led after this call. Whatever was read before
+   * the call is then no older than anything that was acknowledged.
+   */
   confirmLeading(done: (isConfirmed: boolean) => void): void {
-    this.#consensus.confirmLeading(done)
+    if (this.isLeader) this.readIndex(index => done(index !== undefined))
+    else done(false)
+  }
+
+  /** See `RaftConsensus.readIndex`. */
+  readIndex(done: ReadIndexDone): void {
+    this.#consensus.readIndex(this.clock.nowMs, done)
+  }
+
+  get isRetired(): boolean {
+    return this.#isRetired
+  }
+
+  /** Its state is wrong: from now on it applies nothing and does not lead, but stores entries and votes. */
+  retire(): void {
+    this.#isRetired = true
+    this.#consensus.retire()
   }
 
   /** Asks another voter to lead. False if that cannot be. */
@@ -136,7 +164,7 @@ export class Replica {
 
   /** A tick has passed; in a group they come from the transport. */
   tick(): void {
-    if (!this.#stopped) this.#consensus.tick(this.#options.host.clock.monotonicMs())
+    if (!this.#stopped) this.#consensus.tick(this.clock.nowMs)
   }
 
   /** Takes a message of another member. */
@@ -172,6 +200,7 @@ export class Replica {
     }
     const index = this.#consensus.propose(writer => encodeCommand(writer, command))
     this.#pending.push({ index, term: this.term, command, done, refused })
+    if (this.timeProposal !== undefined) this.#timed ??= { index, end: this.timeProposal() }
   }
 
   /** Proposes a command of the leader's own and waits for its answer. */
@@ -223,7 +252,7 @@ export class Replica {
   }
 
   #onCommitted(index: number): void {
-    if (this.#stopped) return
+    if (this.#stopped || this.#isRetired) return
     try {
       let count = 0
       for (const pending of this.#pending) {
@@ -238,6 +267,10 @@ export class Replica {
       return this.#fatal(error as Error)
     }
     this.#options.onApplied()
+    if (this.#timed !== undefined && this.#timed.index <= index) {
+      this.#timed.end()
+      this.#timed = undefined
+    }
     if (this.machine.hasOpenTransaction) {
       this.#cancelCommit ??= this.#options.host.timers.after(COMMIT_MS, () => this.#commitByTime())
     }
@@ -271,6 +304,7 @@ export class Replica {
   #onDeposed(leader: MemberId): void {
     const pending = this.#pending
     this.#pending = []
+    this.#timed = undefined
     for (const { refused } of pending) {
       refused(new FsError('NOT_LEADER', 'this node leads no more', { leader }))
     }

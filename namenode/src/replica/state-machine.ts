@@ -24,6 +24,8 @@ export class StateMachine {
   #appliedTerm: number
   #committedIndex: number
   #commands = 0
+  /** Told of each command when it is applied; it changes no row. */
+  afterCommand: ((index: number, command: Command, reply: Reply) => void) | undefined
 
   constructor(state: Tx) {
     this.state = state
@@ -55,6 +57,7 @@ export class StateMachine {
     this.#begin(index)
     const reply = this.#reply(index, command)
     this.#end(index, term)
+    this.afterCommand?.(index, command, reply)
     return reply
   }
 

@@ -5,10 +5,22 @@ import type { Logger } from '@hopbine/common/base/log.ts'
 /** A namenode that finds less cannot even replay its log, in bytes. */
 const START_BYTES = 32 * 1024 * 1024
 const LOOK_MS = 1_000
+/** Writes are refused while less is free, in bytes; on a small disk at most this share of it. */
+const RESERVE_BYTES = 384 * 1024 * 1024
+const RESERVE_SHARE_MAX = 1 / 4
 
 export async function diskSpace(folder: string): Promise<{ free: number; total: number }> {
   const { bavail, blocks, bsize } = await statfs(folder)
   return { free: bavail * bsize, total: blocks * bsize }
+}
+
+/** What is free, and what should be, in bytes. */
+export async function diskReserve(
+  folder: string,
+  wantedBytes = RESERVE_BYTES,
+): Promise<{ free: number; reserveBytes: number }> {
+  const { free, total } = await diskSpace(folder)
+  return { free, reserveBytes: Math.min(wantedBytes, total * RESERVE_SHARE_MAX) }
 }
 
 /** Resolves when there is room to start; says in the log what it waits for. */

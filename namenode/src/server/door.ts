@@ -9,15 +9,17 @@ import { hostname, userInfo } from 'node:os'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { TlsPeer } from '@hopbine/common/pki/credentials.ts'
 import { PERSON_ROLE } from '@hopbine/common/pki/peer-name.ts'
+import { MEMBER_READS, memberRead } from '@hopbine/common/protocol/member-reads.ts'
 import { namenodeAddresses } from '@hopbine/common/protocol/person-certificates.ts'
 import { groupStatus, tellMember } from '@hopbine/common/protocol/raft.ts'
 import type { HelloRequest, ServerGroup } from '@hopbine/common/protocol/session.ts'
-import type { Principal } from '@hopbine/common/rpc/principal.ts'
+import { type Principal, requireCall } from '@hopbine/common/rpc/principal.ts'
 import type { AnswerGate, RpcService, Transport } from '@hopbine/common/rpc/server.ts'
 import type { RequestHeader, ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import type { Reader } from '@hopbine/common/wire/reader.ts'
 import { messageOf } from '../cluster/wire-message.ts'
 import { type MemberId, NOBODY } from '../raft/messages.ts'
+import { type CareConfig, MemberCare } from './care/member-care.ts'
 import { Certificates } from './certificates.ts'
 import { DATANODE_CALLS } from './datanode-calls.ts'
 import { dispatchGroupCall } from './group/group-calls.ts'
@@ -29,6 +31,7 @@ import { Service } from './service.ts'
 
 export class Door implements RpcService {
   readonly clusterId: string
+  readonly care: MemberCare
   readonly #foundation: Foundation
   readonly #operator: Principal
   readonly #certificates: Certificates
@@ -42,7 +45,8 @@ export class Door implements RpcService {
   /** When each other member was heard last, on the monotonic clock. */
   readonly #heardMs = new Map<MemberId, number>()
 
-  constructor(foundation: Foundation) {
+  constructor(foundation: Foundation, config: CareConfig) {
+    this.care = new MemberCare(config, foundation, this)
     this.#foundation = foundation
     this.clusterId = foundation.replica.state.meta.clusterId
     const report = (event: string, fields: Record<string, unknown>): void => this.report(event, fields)
@@ -145,6 +149,8 @@ export class Door implements RpcService {
     this.#requireShard(header.shard)
     if (header.method === groupStatus.id) return this.#groupStatus(connection, header)
     if (header.method === namenodeAddresses.id) return this.#addresses(connection, header)
+    if (header.method === memberRead.id) return this.#memberRead(connection, header, payload)
+    if (this.care.dispatch(connection, header, payload)) return
     if (dispatchGroupCall(this.#foundation, connection, header, payload)) return
     if (this.#certificates.dispatch(connection, header, payload)) return
     if (this.#service === undefined) throw this.notLeader()
@@ -167,7 +173,7 @@ export class Door implements RpcService {
     // The member that had this address before is spoken to until it has been replaced.
     if (message.to !== members.self) return
     this.#heardMs.set(message.from, host.clock.monotonicMs())
-    replica.step(message)
+    if (this.care.room.takes(message)) replica.step(message)
   }
 
   closed(connection: ServerConnection): void {
@@ -183,12 +189,24 @@ export class Door implements RpcService {
   applied(): void {
     this.#service?.applied()
     this.#people.review()
+    this.care.catchUp.applied()
   }
 
   #addresses(connection: ServerConnection, header: RequestHeader): void {
     if (this.#ownAddress === undefined) throw new FsError('UNAVAILABLE', 'the namenode is starting')
     const servers = this.#foundation.members?.all ?? [this.#ownAddress]
     connection.respondAtOnce(header, namenodeAddresses.response, { servers })
+  }
+
+  /** The leader answers it like any read. */
+  #memberRead(connection: ServerConnection, outer: RequestHeader, payload: Reader): void {
+    const { method, ...freshness } = memberRead.request.decode(payload)
+    if (!MEMBER_READS.has(method))
+      throw new FsError('INVALID_ARGUMENT', `method ${method} has no weaker level`)
+    requireCall(outer.principal, method)
+    const header = { ...outer, method }
+    if (this.#service === undefined) this.care.reads.dispatch(connection, header, payload, freshness)
+    else this.#service.dispatch(connection, header, payload)
   }
 
   #requireShard(asked: number): void {
@@ -200,6 +218,6 @@ export class Door implements RpcService {
   #groupStatus(connection: ServerConnection, header: RequestHeader): void {
     if (!header.principal.superuser) throw new FsError('NOT_PERMITTED', 'groupStatus is for superusers')
     const report = groupReport(this.#foundation, this.#service !== undefined, this.#heardMs)
-    connection.respondAtOnce(header, groupStatus.response, report)
+    connection.respondAtOnce(header, groupStatus.response, { ...report, troubles: this.care.sentences })
   }
 }

@@ -9,7 +9,7 @@ export function groupReport(
   { members, replica, host }: Foundation,
   serves: boolean,
   heardMs: ReadonlyMap<MemberId, number>,
-): ResponseOf<typeof groupStatus> {
+): Omit<ResponseOf<typeof groupStatus>, 'troubles'> {
   const { role, term, leader, lastIndex, committed, configuration, matchedOf } = replica.consensus
   const nowMs = host.clock.monotonicMs()
   const heardAgo = (id: MemberId): number => {

@@ -11,7 +11,7 @@ import { closeSession, expireSessions, reclaim } from '../operations/internal.ts
 import type { WriteOperation } from '../operations/operation.ts'
 import { needsTending, tendProjects } from '../operations/tenancy/tend-projects.ts'
 import type { Replica } from '../replica/replica.ts'
-import { diskSpace } from './disk-space.ts'
+import { diskReserve } from './disk-space.ts'
 import type { Writers } from './writers.ts'
 
 /** Rows that one reclaim command takes apart: about 5 ms of the event loop. */
@@ -19,8 +19,6 @@ const RECLAIM_ROWS = 512
 /** Pause between two reclaim commands while clients wait for writes, in milliseconds. */
 const RECLAIM_PAUSE_MS = 10
 const LOOK_MS = 100
-/** On a small disk the reserve is at most this share of it. */
-const RESERVE_SHARE_MAX = 1 / 4
 /** Share of the reserve that removals may use up. */
 const LAST_RESERVE = 1 / 4
 const LEASES_MS = 2_000
@@ -50,7 +48,7 @@ export interface HousekeepingOptions {
   /** Folder whose disk must keep room. */
   readonly folder: string
   /** Writes are refused while less is free, in bytes; a quarter of it is kept for those that free space. */
-  readonly reserveBytes: number
+  readonly reserveBytes: number | undefined
 }
 
 export class Housekeeping {
@@ -61,6 +59,8 @@ export class Housekeeping {
   #stopped = false
   /** Empty, or why writes are refused. */
   readOnlyReason = ''
+  /** Empty, or why the other members of the group cannot take writes; counts from the next look on. */
+  othersFull = ''
   #nothingLeft = false
   #isLooking = false
   /** The disk is looked at when the log has appended so much. */
@@ -98,11 +98,12 @@ export class Housekeeping {
 
   async checkSpace(): Promise<void> {
     const { folder, logger, replica } = this.#options
-    const { free, total } = await diskSpace(folder).finally(() => (this.#isLooking = false))
-    const reserveBytes = Math.min(this.#options.reserveBytes, total * RESERVE_SHARE_MAX)
+    const { free, reserveBytes } = await diskReserve(folder, this.#options.reserveBytes).finally(
+      () => (this.#isLooking = false),
+    )
     const reason =
       free >= reserveBytes
-        ? ''
+        ? this.othersFull
         : `the disk of ${folder} has ${free} bytes left, writes need ${reserveBytes}: free some space`
     if (reason !== this.readOnlyReason)
       logger.warn({ free, reserveBytes }, reason === '' ? 'writes-on' : 'writes-off')

@@ -31,8 +31,6 @@ export interface LeadershipConfig {
   readonly openGraceMs?: number
 }
 
-const RESERVE_BYTES = 384 * 1024 * 1024
-
 /** The replica leads by now. */
 export function beginLeadership(config: LeadershipConfig, foundation: Foundation): Parts {
   const { host, logger, replica, checkpointer, folder, members } = foundation
@@ -53,7 +51,7 @@ export function beginLeadership(config: LeadershipConfig, foundation: Foundation
     logger,
     folder,
     isCheckpointing: () => checkpointer.isRunning,
-    reserveBytes: config.reserveBytes ?? RESERVE_BYTES,
+    reserveBytes: config.reserveBytes,
   })
   const times = config.directoryLeaseTimes ?? DIRECTORY_LEASE_TIMES
   const remembered = (): RememberedSessions =>

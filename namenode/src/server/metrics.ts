@@ -1,9 +1,15 @@
 /** Counters and gauges of a namenode in Prometheus' text format, served over HTTP on loopback. */
+
 import { createServer, type Server } from 'node:http'
 import { fromNodeError } from '@hopbine/common/base/errors.ts'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
+import { GroupSeries } from './group-series.ts'
+
+/** Answered with status 200 or 503, and the lines as plain text. */
+type Probe = () => Promise<{ readonly isGood: boolean; readonly lines: readonly string[] }>
 
 export class Metrics {
+  readonly #probes = new Map<string, Probe>()
   readonly #registry = new Registry()
   readonly #operations: Counter<'method'>
   /** Counted here per request and handed to Prometheus at a scrape: a tenth of the cost. */
@@ -37,15 +43,22 @@ export class Metrics {
     })
   }
 
-  /** Serves /metrics; port 0 takes a free one. Returns the port. */
+  ofGroup(shard: number): GroupSeries {
+    return new GroupSeries(this.#registry, shard)
+  }
+
+  probe(path: string, probe: Probe): void {
+    this.#probes.set(path, probe)
+  }
+
+  /** Serves /metrics and the probes; port 0 takes a free one. Returns the port. */
   listen(host: string, port: number): Promise<number> {
     const server = createServer((request, response) => {
-      if (request.url !== '/metrics') return response.writeHead(404).end()
-      this.#registry.metrics().then(
-        text => response.writeHead(200, { 'content-type': this.#registry.contentType }).end(text),
+      this.#page(request.url?.split('?')[0] ?? '').then(
+        ({ status, text, type = 'text/plain' }) =>
+          response.writeHead(status, { 'content-type': type }).end(text),
         (error: Error) => response.writeHead(500).end(error.message),
       )
-      return response
     })
     this.#server = server
     return new Promise((resolve, reject) => {
@@ -62,6 +75,14 @@ export class Metrics {
     if (server === undefined) return
     server.closeAllConnections()
     await new Promise(resolve => server.close(resolve))
+  }
+
+  async #page(path: string): Promise<{ status: number; text: string; type?: string }> {
+    if (path === '/metrics')
+      return { status: 200, text: await this.#registry.metrics(), type: this.#registry.contentType }
+    const found = await this.#probes.get(path)?.()
+    if (found === undefined) return { status: 404, text: '' }
+    return { status: found.isGood ? 200 : 503, text: `${found.lines.join('\n')}\n` }
   }
 
   #hand(): void {

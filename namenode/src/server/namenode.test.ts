@@ -2,6 +2,7 @@ import { fsck, status } from '@hopbine/common/protocol/cluster.ts'
 import * as rpc from '@hopbine/common/protocol/metadata.ts'
 import { method } from '@hopbine/common/protocol/method.ts'
 import { addPrincipal, hello } from '@hopbine/common/protocol/session.ts'
+import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import { type Address, Connection } from '@hopbine/common/rpc/connection.ts'
 import { nothing } from '@hopbine/common/wire/codec.ts'
 import t from 'tap'
@@ -80,11 +81,11 @@ t.test('a version that is too old or too new is refused by name', async t => {
   const address = { path: served.socketPath }
   for (const versions of [
     { version: 0, versionOldest: 0 },
-    { version: 9, versionOldest: 2 },
+    { version: 9, versionOldest: PROTOCOL_VERSION + 1 },
   ]) {
     await t.rejects(open(t, address, versions), { code: 'VERSION_MISMATCH', errno: 'EPROTONOSUPPORT' })
   }
-  t.match((await open(t, address, { version: 9, versionOldest: 1 })).welcome, { version: 1 })
+  t.match((await open(t, address, { version: 9, versionOldest: 1 })).welcome, { version: PROTOCOL_VERSION })
   for (const clientId of ['', 'x'.repeat(32), 'a'.repeat(31), 'A'.repeat(32), `${'a'.repeat(32)}\n`]) {
     await t.rejects(open(t, address, { clientId }), { code: 'INVALID_ARGUMENT' }, JSON.stringify(clientId))
   }

@@ -2,6 +2,7 @@
  * Composition root of the namenode: opens the store and the log, replays, starts serving, and stops in order.
  * Nothing in this workspace imports it.
  */
+
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
@@ -10,25 +11,25 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import { realHost } from '@hopbine/common/base/host-real.ts'
 import { type LogFormat, type Logger, makeLogger } from '@hopbine/common/base/log.ts'
 import { NodeCredentials } from '@hopbine/common/pki/credentials.ts'
-import { realLogDisk } from '../log/log-disk.ts'
-import { SegmentedLog } from '../log/segmented-log.ts'
 import { Checkpointer } from '../replica/checkpointer.ts'
 import { Replica } from '../replica/replica.ts'
 import { openDatabase } from '../store/database.ts'
 import { Tx } from '../store/tx.ts'
 import { Backups } from './backups.ts'
+import type { CheckPace } from './care/state-check.ts'
 import { waitForSpace } from './disk-space.ts'
 import { lockFolder } from './folder-lock.ts'
 import { bringState, type GroupConfig, groupMemberOf } from './group/group-member.ts'
 import { growIntoGroup } from './group/joining.ts'
 import type { LeadershipConfig } from './leadership.ts'
 import { firstStateOf, noteBegun, readMembership } from './membership.ts'
+import { type LogConfig, openLog, promiseOf } from './mended-log.ts'
 import { Metrics } from './metrics.ts'
 import type { Foundation } from './parts.ts'
 import { keepOpen, type OpenShard, type Ports, type Reopen } from './reopening.ts'
 import { RunningNamenode, type TlsMode } from './running-namenode.ts'
 
-export interface NamenodeConfig extends LeadershipConfig, GroupConfig {
+export interface NamenodeConfig extends LeadershipConfig, GroupConfig, LogConfig {
   /** Where the operator's Unix socket goes; its folder must be closed to others. */
   readonly socketPath: string
   /** 0 takes a free port. */
@@ -49,6 +50,8 @@ export interface NamenodeConfig extends LeadershipConfig, GroupConfig {
   readonly backupHoldSeconds?: number
   /** Log that a member of a group keeps for others that were away, in bytes. Default 1 GiB. */
   readonly keptLogBytes?: number
+  /** How often the leader of a group compares the members' states. */
+  readonly checkPace?: CheckPace
   /** Called when the process must stop at once. Default: exit with code 1. */
   readonly onFatal?: (error: Error) => void
 }
@@ -98,7 +101,12 @@ async function startLocked(
   await bringState(config, { token, tls, folder, logger })
   const state = openState(config, databasePath)
   const member = groupMemberOf(config, { token, tls, folder, logger, state, timers: host.timers, reopen })
-  const log = await openLog(config, folder, state, logger)
+  const log = await openLog(config, {
+    folder,
+    state,
+    logger,
+    members: member?.members,
+  })
   const onFatal = fatalOf(config, logger)
   let running: RunningNamenode | undefined
   const replica = new Replica({
@@ -108,7 +116,7 @@ async function startLocked(
     onDeposed: () => running?.follow(),
     onSnapshotNeeded: leader => member?.snapshots.need(leader),
     keptLogBytes: config.keptLogBytes,
-    ...(member === undefined ? {} : { group: member.group }),
+    ...(member === undefined ? {} : { group: { ...member.group, promised: promiseOf(folder) } }),
   })
   const checkpointer = new Checkpointer(replica, databasePath, host, logger)
   const holdSeconds = config.backupHoldSeconds ?? DAY_SECONDS
@@ -118,6 +126,7 @@ async function startLocked(
     backups: new Backups(join(folder, 'backups'), checkpointer, host.timers),
     metrics: new Metrics(),
     members: member?.members,
+    snapshots: member?.snapshots,
     steward: member?.stewardOf({ replica, serves, onChanged: () => running?.announceGroup() }),
     growIntoGroup: () => growIntoGroup(config, replica, reopen),
     startedMs: host.clock.monotonicMs(),
@@ -144,19 +153,6 @@ async function accessOf(config: NamenodeConfig) {
   const token = readToken(config.tokenFile)
   const credentials = config.tls === undefined ? undefined : await NodeCredentials.load(config.tls.folder)
   return { token, credentials, tls: config.tls?.mode === 'on' ? credentials?.dialer('namenode') : undefined }
-}
-
-async function openLog(
-  { logSegmentBytes }: NamenodeConfig,
-  folder: string,
-  { meta }: Tx,
-  logger: Logger,
-): Promise<SegmentedLog> {
-  const log = new SegmentedLog(realLogDisk(join(folder, 'log')), logSegmentBytes)
-  await log.open(meta.appliedIndexAtOpen, meta.appliedTermAtOpen)
-  if (log.tornBytes > 0) logger.warn({ bytes: log.tornBytes }, 'torn-log-end-cut')
-  if (log.letGo.length > 0) logger.warn({ segments: log.letGo }, 'damaged-log-let-go')
-  return log
 }
 
 /** What happens when nothing may be trusted any more. */

@@ -22,6 +22,7 @@ import type { Metrics } from './metrics.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { Revocations } from './revocations.ts'
 import type { Rewrites } from './rewrites.ts'
+import type { SnapshotFetch } from './snapshot-fetch.ts'
 import type { Writers } from './writers.ts'
 
 export interface Foundation {
@@ -38,6 +39,7 @@ export interface Foundation {
   readonly folder: string
   /** The group of which this namenode is one; undefined: it is alone. */
   readonly members: Members | undefined
+  readonly snapshots: SnapshotFetch | undefined
   readonly steward: Steward | undefined
   /** Has a namenode that is alone open again as a group of one. */
   growIntoGroup(): void

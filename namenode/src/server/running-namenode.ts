@@ -6,6 +6,8 @@
 import { CertificateKeeper } from '@hopbine/common/pki/certificate-keeper.ts'
 import { RpcServer } from '@hopbine/common/rpc/server.ts'
 import type { TlsServing } from '@hopbine/common/rpc/tls-acceptor.ts'
+import { addGroupMetrics } from './care/group-metrics.ts'
+import type { CareConfig } from './care/member-care.ts'
 import { Door } from './door.ts'
 import { handOver } from './hand-over.ts'
 import {
@@ -28,7 +30,7 @@ export interface TlsMode {
   readonly mode: 'on' | 'accept'
 }
 
-export interface ListenConfig extends LeadershipConfig {
+export interface ListenConfig extends LeadershipConfig, CareConfig {
   readonly socketPath: string
   readonly host: string
   readonly port: number
@@ -50,12 +52,13 @@ export class RunningNamenode {
     this.#config = config
     this.#foundation = foundation
     this.#onFatal = onFatal
-    this.door = new Door(foundation)
+    this.door = new Door(foundation, config)
     this.#server = new RpcServer(this.door)
     const { credentials } = foundation
     const report = (event: string, fields: Record<string, unknown>): void => this.door.report(event, fields)
     if (credentials !== undefined) this.#keeper = new CertificateKeeper({ credentials, report })
     addReplicaMetrics(foundation)
+    addGroupMetrics(foundation, this.door.care)
     addLeadershipMetrics(foundation, () => this.door.leading)
   }
 
@@ -107,6 +110,7 @@ export class RunningNamenode {
 
   async stop(): Promise<void> {
     await this.#handOverBeforeStop()
+    this.door.care.stop()
     const parts = this.door.leading
     if (parts !== undefined) endLeadership(parts)
     await this.#keeper?.stop()

@@ -22,6 +22,8 @@ export interface GroupConfig {
   readonly advertisedHost?: string | undefined
   /** Keeps the cluster version from rising above this, so that the program of before can be started again. */
   readonly holdVersion?: number | undefined
+  /** As leader it answers reads without asking the others while its lease lasts, if all members say so. */
+  readonly leaseReads?: boolean
   /** Default 32 MiB. */
   readonly logSegmentBytes?: number
   /** Called when this member was removed from its group: the namenode should be stopped. */
@@ -47,7 +49,13 @@ export function groupMemberOf(
   return {
     members,
     snapshots,
-    group: { self, voters, send: (message: Message) => transport.send(state.meta.shard, message) },
+    group: {
+      self,
+      voters,
+      leaseReads: config.leaseReads,
+      onLogDamaged: reopen,
+      send: (message: Message) => transport.send(state.meta.shard, message),
+    },
     stewardOf: (serving: Pick<StewardOptions, 'replica' | 'serves' | 'onChanged'>) =>
       new Steward({ ...serving, logger, members, transport, version, host, onRemoved }),
     async stop(): Promise<void> {

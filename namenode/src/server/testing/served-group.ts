@@ -47,6 +47,10 @@ export class ServedGroup {
     return join(this.folder, `nn-${id}.sock`)
   }
 
+  metricsPort(id: number): number | undefined {
+    return this.#running.get(id)?.metricsPort
+  }
+
   async startMember(id: number, config: Partial<NamenodeConfig> = {}): Promise<void> {
     const { port } = this.members.find(member => member.id === id) ?? { port: 0 }
     const namenode = await startNamenode({

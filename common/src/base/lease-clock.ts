@@ -2,6 +2,8 @@
  * A clock for leases that a sleeping machine, a paused process or a clock that was set cannot make longer:
  * between two looks it goes on by the larger of what the monotonic and the wall clock went.
  */
+import type { Clock } from './host.ts'
+
 export interface Clocks {
   /** Milliseconds that never go back, but may stand still while the machine sleeps. */
   monotonicMs(): number
@@ -21,6 +23,14 @@ export class LeaseClock {
     this.#clocks = clocks
     this.#monotonicMs = clocks.monotonicMs()
     this.#wallMs = clocks.wallMs()
+  }
+
+  static of(clock: Clock): LeaseClock {
+    const wallMs = (): number => {
+      const { seconds, nanos } = clock.wall()
+      return seconds * 1000 + nanos / 1e6
+    }
+    return new LeaseClock({ monotonicMs: () => clock.monotonicMs(), wallMs })
   }
 
   /** Milliseconds since the clock was made; never less than have passed. */
