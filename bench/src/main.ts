@@ -32,6 +32,7 @@ export async function runBench(args: readonly string[]): Promise<number> {
     if (name === undefined || name.startsWith('-')) return await printOverview()
     if (name === 'mount') return await runMount(rest)
     if (name === 'sim') return await runSim(rest)
+    if (name === 'partitions') return await (await import('./partitions/command.ts')).runPartitions(rest)
     const workload = await find(name)
     if (rest.includes('--help')) return printHelp(workload)
     const values = parseOptions([...workload.options, ...COMMON_OPTIONS], rest)
@@ -147,6 +148,7 @@ async function printOverview(): Promise<number> {
   const { SENTENCE } = await import('./mount/command.ts')
   lines.push(`  ${'mount'.padEnd(12)}${SENTENCE}`)
   lines.push(`  ${'sim'.padEnd(12)}Raft groups on simulated machines with faults; needs no servers.`)
+  lines.push(`  ${'partitions'.padEnd(12)}Real namenodes in network namespaces, killed, stopped and cut off.`)
   process.stdout.write(`${[...lines, '', 'hopbine bench WORKLOAD --help says more.'].join('\n')}\n`)
   return 0
 }

@@ -20,6 +20,8 @@ export interface RoleStart {
   readonly environment?: Readonly<Record<string, string>>
   /** Core that it stays on from its first instruction. */
   readonly core?: number
+  /** Words before the command, such as those that enter a namespace. */
+  readonly prefix?: readonly string[]
 }
 
 const LAUNCHER = fileURLToPath(new URL('../../../scripts/hopbine', import.meta.url))
@@ -89,7 +91,7 @@ export class RoleProcess {
 
 function launch(start: RoleStart): ChildProcess {
   const log = openSync(start.logFile, 'a', 0o600)
-  const [command, ...argv] = [...pinned(start.core), LAUNCHER, ...start.argv]
+  const [command, ...argv] = [...(start.prefix ?? []), ...pinned(start.core), LAUNCHER, ...start.argv]
   const child = spawn(command as string, argv, {
     stdio: ['ignore', log, log, 'ipc'],
     env: { ...process.env, ...start.environment },

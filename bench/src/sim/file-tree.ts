@@ -22,6 +22,9 @@ export type TreeFailure = 'ALREADY_EXISTS' | 'NOT_FOUND' | 'NOT_EMPTY' | 'NOT_A_
 /** What a call answers: an inode, a listing, or why it failed. */
 export type TreeAnswer = number | string | TreeFailure
 
+/** In a history: the call succeeded, and its answer names no inode. */
+export const DONE = 'DONE'
+
 export class FileTree {
   readonly #root: TreeNode
 

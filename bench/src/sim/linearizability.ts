@@ -5,7 +5,7 @@
  * Where the implementation said in which order calls took effect, that order is tried first; the proof does
  * not depend on it.
  */
-import { FileTree } from './file-tree.ts'
+import { DONE, FileTree } from './file-tree.ts'
 import type { HistoryCall } from './history.ts'
 
 export type Verdict = 'linearizable' | 'not linearizable' | 'undecided'
@@ -61,7 +61,8 @@ class Search {
       const { call, answer, endMs } = this.#calls[candidate] as HistoryCall
       const tree = call.f === 'list' ? frame.tree : frame.tree.copy()
       const given = tree.call(call)
-      if (endMs !== undefined && given !== answer) continue
+      const fits = answer === DONE ? typeof given === 'number' : given === answer
+      if (endMs !== undefined && !fits) continue
       this.#do(candidate)
       if (this.#isNew(tree)) stack.push(this.#frame(tree, candidate))
       else this.#undo(candidate)

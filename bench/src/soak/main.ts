@@ -2,6 +2,7 @@
  * `scripts/soak`: runs what shows the bars of the project and prints PASS or MISS with the figure for each.
  * It measures nothing itself; reports go to a folder, one file for each run.
  */
+
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,10 +13,12 @@ import { type OptionRow, optionLines, parseOptions } from '../options.ts'
 import { fileText } from '../report/report.ts'
 import { WORKLOADS } from '../workloads/table.ts'
 import { type Bar, judge, SOAK_RUNS, type SoakRun } from './bars.ts'
+import { FAULT_RUNS, faultCommand, performFaults } from './fault-runs.ts'
 
+const RUNS = [...SOAK_RUNS, ...FAULT_RUNS]
 const OPTIONS = [
   { name: 'tenth', type: 'flag', sentence: 'A tenth of each; only bars that any machine can meet decide.' },
-  { name: 'only', type: 'text', sentence: `Runs to make, with commas: ${SOAK_RUNS.map(run => run.name)}.` },
+  { name: 'only', type: 'text', sentence: `Runs to make, with commas: ${RUNS.map(run => run.name)}.` },
   { name: 'results', type: 'text', sentence: 'Folder for the reports. Default: they are not kept.' },
   { name: 'tests', type: 'flag', sentence: 'Instead: all tests, at full length and with fresh seeds.' },
   { name: 'list', type: 'flag', sentence: 'Show the commands and make no run.' },
@@ -39,7 +42,9 @@ async function main(args: readonly string[]): Promise<number> {
   let missed = 0
   for (const run of runs) {
     process.stdout.write(`# ${command(run, settings.part)}\n`)
-    if (!values.list) missed += await perform(run, settings)
+    if (values.list) continue
+    missed +=
+      'words' in run ? performFaults(run, settings.part, settings.results) : await perform(run, settings)
   }
   if (values.list) return 0
   process.stdout.write(missed === 0 ? 'every bar that decides is met\n' : `${missed} bars are missed\n`)
@@ -82,10 +87,10 @@ async function measure(
   }
 }
 
-function chosen(only: string | undefined): readonly SoakRun[] {
-  if (only === undefined) return SOAK_RUNS
+function chosen(only: string | undefined): typeof RUNS {
+  if (only === undefined) return RUNS
   return only.split(',').map(name => {
-    const run = SOAK_RUNS.find(candidate => candidate.name === name)
+    const run = RUNS.find(candidate => candidate.name === name)
     if (run === undefined) throw new UsageError(`there is no run ${name}`)
     return run
   })
@@ -95,7 +100,8 @@ function argsOf(run: SoakRun, part: Settings['part']): readonly string[] {
   return part === 'whole' ? run.args : run.tenth
 }
 
-function command(run: SoakRun, part: Settings['part']): string {
+function command(run: (typeof RUNS)[number], part: Settings['part']): string {
+  if ('words' in run) return `hopbine ${faultCommand(run, part)}`
   return ['hopbine bench', run.workload, ...argsOf(run, part)].join(' ')
 }
 

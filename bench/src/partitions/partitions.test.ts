@@ -1,0 +1,30 @@
+// test-timeout-seconds: 600
+// Real namenodes in network namespaces: whatever happens to the leader, clients see one order of events.
+import t from 'tap'
+import { parseOptions } from '../options.ts'
+import { measurePartitions, OPTIONS } from './command.ts'
+import { networkHindrance } from './network.ts'
+
+const skip = networkHindrance() ?? false
+const measure = (...args: string[]) =>
+  measurePartitions(parseOptions(OPTIONS, ['--rounds', '1', ...args]), text => t.comment(text))
+
+t.test('five members stay linearizable through kills, pauses and partitions', { skip }, async t => {
+  const report = await measure('--members', '5')
+  t.same(report.violations, [])
+  t.equal(report.elections, 6, 'every fault deposed a leader')
+})
+
+t.test(
+  'a leader with a lease serves no stale read after a pause or behind a partition',
+  { skip },
+  async t => {
+    const report = await measure('--lease-reads', '--faults', 'stop,isolate')
+    t.same(report.violations, [])
+    t.equal(report.elections, 2)
+  },
+)
+
+t.test('an unknown fault is refused with the known ones', async t => {
+  await t.rejects(measure('--faults', 'flood'), /no fault "flood": choose from kill, stop/)
+})
