@@ -334,7 +334,10 @@ async function sameHistory(t: Test, field: Field, burst: number, kinds = KINDS):
   const trace: string[] = []
   let live: number[] = []
   let actor = 0
-  for (let count = 0; count < STEPS / sessions.length; count++) {
+  // What is leased depends on the clock, too: the history goes on until it has shown enough.
+  const isEnough = (): boolean =>
+    field.sum('local') > 60 / sessions.length && (sessions.length === 1 || field.sum('recalls') > 20)
+  for (let count = 0; count < (isEnough() ? STEPS / sessions.length : 5 * STEPS); count++) {
     if (count % 20 === 0) live = await reference.live()
     const before = actor
     if (random.next(burst) === 0) actor = random.next(sessions.length)
@@ -355,7 +358,7 @@ async function sameHistory(t: Test, field: Field, burst: number, kinds = KINDS):
   }
   const counts = ['local', 'forwarded', 'operations', 'batches', 'recalls', 'acquired'] as const
   t.comment(counts.map(key => `${key} ${field.sum(key)}`).join(', '))
-  t.ok(field.sum('local') > 60 / sessions.length, 'many were answered here')
+  t.ok(isEnough(), 'many were answered here, and recalled by others')
   t.equal(field.sum('lost'), 0)
   return true
 }
@@ -395,7 +398,6 @@ t.test('two sessions that recall from one another see one history', async t => {
     const field = await Field.open(2)
     try {
       if (!(await sameHistory(t, field, burst))) return
-      t.ok(field.sum('recalls') > 20, `${field.sum('recalls')} recalls`)
     } finally {
       await field.close()
     }

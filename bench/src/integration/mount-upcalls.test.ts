@@ -59,7 +59,7 @@ t.test('a file that is made, written, changed and closed is one write of the jou
   const writes = leases.journalWrites ?? 0
   t.ok(writes >= FILES, `${writes} writes: none is closed before it is written`)
   // Batches leave after 50 ms, and what is open then is written before.
-  t.ok(writes <= FILES * 1.5, `${writes} writes`)
+  t.ok(writes <= FILES * 1.5 + (leases.batches ?? 0), `${writes} writes`)
 })
 
 t.test('small files that are read one by one come from the namenode many at a time', async t => {

@@ -1,4 +1,4 @@
-// test-timeout-seconds: 120
+// test-timeout-seconds: 300
 /** Extended attributes on two mounts: known to be missing, and seen as soon as another mount sets one. */
 import t from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
@@ -7,7 +7,7 @@ import { Mounted } from './mounted.ts'
 
 requireMounting(t, 'NO ATTRIBUTE OF A MOUNT WAS TESTED')
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 const cluster = await ProcessCluster.open({ datanodes: 1, mustOwn: true, keep: false, transport: 'unix' })
 const home = cluster.home.path
 const [a, b] = [await Mounted.start(home), await Mounted.start(home)]

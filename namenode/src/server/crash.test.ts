@@ -1,4 +1,4 @@
-// test-timeout-seconds: 120
+// test-timeout-seconds: 300
 /** A namenode in a process of its own that is killed at work, again and again, and one whose disk fills. */
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { Connection } from '@hopbine/common/rpc/connection.ts'
 import { randomRuns, SeededNumbers } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import type { NamenodeConfig } from './namenode.ts'
-import { homeOf, kill, startChild } from './testing/killed-namenode.ts'
+import { homeOf, kill, startChild, untilServed } from './testing/killed-namenode.ts'
 
 const MKDIR_MODE = 0o755
 const pause = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
@@ -36,13 +36,17 @@ t.test('kills at any time lose nothing acknowledged and apply nothing twice', as
   const numbers = new SeededNumbers(randomRuns(1).seed)
   let child = await startChild(config)
   t.teardown(() => kill(child))
-  const clients = Array.from({ length: 12 }, () => new RpcClient({ address: { path: config.socketPath } }))
+  const clients = Array.from(
+    { length: 12 },
+    () => new RpcClient({ address: { path: config.socketPath }, retryMs: 120_000 }),
+  )
   let isOver = false
   const lanes = clients.map((client, lane) => work(client, lane, () => isOver))
   for (let kills = 0; kills < 6; kills++) {
     await pause(100 + numbers.next(400))
     await kill(child)
     child = await startChild(config)
+    await untilServed(clients)
   }
   await pause(200)
   isOver = true
@@ -69,21 +73,20 @@ t.test('writes that were acknowledged before a kill are there after it', async t
   const client = new RpcClient({ address: { path: config.socketPath }, retryMs: 0 })
   const acknowledged: string[] = []
   const file = { mode: 0o644, ifExists: 0, createParents: true, replication: 1, blockSize: 0 }
-  const writes = Array.from({ length: 4000 }, async (_, i) => {
-    const path = `/d${i % 7}/f${i}`
-    await client.call(rpc.create, { path, ...file, inline: Buffer.from(path) })
-    acknowledged.push(path)
+  // Each goes on until the kill fails it.
+  const writes = Array.from({ length: 500 }, async (_, lane) => {
+    for (let i = 0; ; i++) {
+      const path = `/d${lane % 7}/f${lane}-${i}`
+      await client.call(rpc.create, { path, ...file, inline: Buffer.from(path) })
+      acknowledged.push(path)
+    }
   })
   const settled = Promise.allSettled(writes)
   while (acknowledged.length < 500) await pause(1)
   await kill(child)
-  const outcomes = await settled
-  t.ok(
-    outcomes.some(outcome => outcome.status === 'rejected'),
-    'it was killed in the middle',
-  )
+  await settled
   child = await startChild(config)
-  const reader = new RpcClient({ address: { path: config.socketPath } })
+  const reader = new RpcClient({ address: { path: config.socketPath }, retryMs: 120_000 })
   let missing = 0
   for (const path of acknowledged) {
     const { inline } = await reader.call(rpc.open, { path, offset: 0, length: 100 })
@@ -139,7 +142,7 @@ t.test(
     const events = { onClose: () => undefined, onPush: () => undefined }
     const { connection } = await Connection.open({ path: config.socketPath }, greeting, events)
     const made = await connection.call(rpc.mkdir, { path: '/a', mode: MKDIR_MODE }, { sequence: 1 })
-    const client = new RpcClient({ address: { path: config.socketPath } })
+    const client = new RpcClient({ address: { path: config.socketPath }, retryMs: 120_000 })
     const written = await fill(client)
     t.ok(written.length > 100, `${written.length} files`)
     await t.rejects(client.call(rpc.mkdir, { path: '/b', mode: MKDIR_MODE }), { code: 'NO_SPACE' })

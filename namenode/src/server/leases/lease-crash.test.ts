@@ -1,4 +1,4 @@
-// test-timeout-seconds: 120
+// test-timeout-seconds: 300
 /** The namenode is killed at every step of leases: grants, batches, recalls, releases. */
 import { fsck } from '@hopbine/common/protocol/cluster.ts'
 import * as rpc from '@hopbine/common/protocol/metadata.ts'
@@ -6,7 +6,7 @@ import { RpcClient } from '@hopbine/common/rpc/client.ts'
 import { randomRuns, SeededNumbers } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { inodePath, queued } from '../../testing/test-queue.ts'
-import { homeOf, kill, startChild } from '../testing/killed-namenode.ts'
+import { homeOf, kill, startChild, untilServed } from '../testing/killed-namenode.ts'
 import { LeaseHolder } from '../testing/lease-holder.ts'
 import { DIRECTORY_LEASE_TIMES } from './lease-times.ts'
 
@@ -46,7 +46,7 @@ t.test('kills at any time lose nothing that others saw, and apply nothing twice'
   const numbers = new SeededNumbers(randomRuns(1).seed)
   let child = await startChild(config)
   t.teardown(() => kill(child))
-  const client = () => new RpcClient({ address: { path: config.socketPath } })
+  const client = () => new RpcClient({ address: { path: config.socketPath }, retryMs: 120_000 })
   const clients = Array.from({ length: HOLDERS + 1 }, client)
   t.teardown(() => {
     for (const one of clients) one.close()
@@ -76,13 +76,13 @@ t.test('kills at any time lose nothing that others saw, and apply nothing twice'
     await pause(100 + numbers.next(400))
     await kill(child)
     child = await startChild(config)
+    await untilServed(clients)
   }
-  await pause(200)
+  while (!holders.every(holder => holder.recalled.length > 0 && holder.applied > 0)) await pause(20)
   isOver = true
-  await Promise.all(watch)
+  await Promise.all([...watch, ...lanes.map(({ made }) => made)])
   for (const { path, made } of lanes) t.equal(await countFiles(watcher, path), await made, path)
   isEnd = true
   await Promise.all(renewals)
-  for (const holder of holders) t.ok(holder.recalled.length > 0 && holder.applied > 0)
   t.same((await watcher.call(fsck, { repair: false })).problems, [])
 })

@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { status } from '@hopbine/common/protocol/cluster.ts'
+import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import type { NamenodeConfig } from '../namenode.ts'
 import { type Ending, TOKEN } from './served-namenode.ts'
 
@@ -52,4 +54,9 @@ export async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   child.kill('SIGKILL')
   await once(child, 'exit')
+}
+
+/** Each client has found the namenode again: one whose tries miss all its short lives would give up. */
+export async function untilServed(clients: readonly RpcClient[]): Promise<void> {
+  await Promise.all(clients.map(client => client.call(status, {})))
 }
