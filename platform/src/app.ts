@@ -69,6 +69,7 @@ export function buildApp(services: Services, log: FastifyBaseLogger): App {
     loggerInstance: log,
     logController: new LogController({ disableRequestLogging: true }),
     genReqId: ({ headers }) => REQUEST_ID.exec(String(headers['x-request-id'] ?? ''))?.[0] ?? randomUUID(),
+    trustProxy: services.config.trustedProxies ?? false,
     bodyLimit: services.limits.bodyBytes,
     routerOptions: { maxParamLength: services.limits.headerBytes },
     frameworkErrors: sendFailure,

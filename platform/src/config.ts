@@ -47,6 +47,8 @@ export interface PlatformConfig {
   readonly httpPort?: number | undefined
   /** Origin by which people reach the service: for links, and in its certificate. */
   readonly publicUrl?: string | undefined
+  /** Addresses or networks whose `X-Forwarded-For` is believed. */
+  readonly trustedProxies?: string[] | undefined
   readonly oidc?: OidcConfig | undefined
   readonly limits?: Partial<Limits>
   readonly logLevel: string

@@ -7,7 +7,7 @@ import type { Limits } from './config.ts'
 /** Longer than clients and load balancers keep an idle connection, so that they are the ones to close it. */
 const KEEP_ALIVE_MS = 72_000
 /** How long requests in flight may go on when the service stops. */
-const DRAIN_MS = 3000
+const DRAIN_MS = 1500
 const DRAIN_LOOK_MS = 20
 
 export interface Listener extends AsyncDisposable {

@@ -38,6 +38,11 @@ export const ADMIN_COMMANDS: readonly CommandRow[] = [
     load: () => import('../admin/revoke.ts'),
   },
   {
+    name: 'link',
+    sentence: 'Print a one-time link that sets the password of an account.',
+    load: () => import('../admin/link.ts'),
+  },
+  {
     name: 'fsck',
     sentence: 'Check totals, tables and blocks; repair totals with --repair.',
     load: () => import('../admin/fsck.ts'),

@@ -27,6 +27,11 @@ export const COMMANDS: readonly CommandRow[] = [
     load: () => import('./datanode.ts'),
   },
   {
+    name: 'platform',
+    sentence: 'Start one REST service.',
+    load: () => import('./platform.ts'),
+  },
+  {
     name: 'mount',
     sentence: 'Mount a directory of Hopbine on a directory of this machine.',
     load: () => import('./mount.ts'),

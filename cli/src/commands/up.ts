@@ -18,12 +18,14 @@ import {
   logFormatOption,
   logLevelOption,
 } from '../options/common.ts'
-import type { OptionRow } from '../options/row.ts'
+import { originOf, platformOptions, platformWords } from '../options/platform.ts'
+import type { OptionRow, Values } from '../options/row.ts'
 import { tlsOption } from '../options/tls.ts'
 import { ownCommand, quoted } from '../output/shell-word.ts'
 import { datanodeCount } from '../up/datanode-count.ts'
 import { awaitDatanodes, makeFirstFolders, socketAnswers } from '../up/first-contact.ts'
 import { acquireLock, type Lock, LockHeldError } from '../up/lock.ts'
+import { type PlatformChoice, platformLines } from '../up/platform-role.ts'
 import { runSession } from '../up/session.ts'
 
 const options = [
@@ -68,6 +70,24 @@ const options = [
     sentence: 'Also mount the filesystem on this empty directory, for every user; needs root.',
     setting: true,
   },
+  {
+    name: 'platform',
+    type: 'choice',
+    value: 'WHEN',
+    choices: ['on', 'off'],
+    defaultNote: 'on, unless the home has joined another',
+    sentence: 'The REST service for people and projects: on; off, for the filesystem alone.',
+    setting: true,
+  },
+  {
+    name: 'https-port',
+    type: 'port',
+    default: 0,
+    sentence: "TCP port of the REST service's HTTPS on loopback; 0 takes a free one.",
+    setting: true,
+  },
+  { name: 'http-port', type: 'port', default: 0, sentence: 'The same for plain HTTP.', setting: true },
+  ...platformOptions,
   tlsOption,
   backupHoldOption,
   leaseReadsOption,
@@ -109,6 +129,7 @@ export const command = defineCommand({
         logFormat: values['log-format'],
         tls: values.tls,
         mounts: values.mount.map(directory => resolve(directory)),
+        platform: platformOf(layout, values),
         onServing: async () => {
           const heard = await awaitDatanodes(layout, sockets, datanodes)
           if (heard < datanodes) notice(`only ${heard} of ${datanodes} datanodes have registered so far`)
@@ -129,6 +150,17 @@ async function makeAuthority(layout: HomeLayout): Promise<void> {
   if (existsSync(folder.caFile)) return
   const { ensureAuthority } = await import('@hopbine/common/pki/founding.ts')
   await ensureAuthority(folder, nodeHosts([]))
+}
+
+function platformOf(layout: HomeLayout, values: Values<typeof options>): PlatformChoice | undefined {
+  const wanted = values.platform ?? (existsSync(pkiFolder(layout.pkiFolder).issuerFile) ? 'on' : 'off')
+  if (wanted === 'off') return undefined
+  return {
+    httpsPort: values['https-port'],
+    httpPort: values['http-port'],
+    publicUrl: originOf(values['public-url']),
+    words: platformWords(values),
+  }
 }
 
 function notice(sentence: string): void {
@@ -153,7 +185,7 @@ async function lockHome(layout: HomeLayout): Promise<Lock> {
   }
 }
 
-function announce(up: UpFile, json: boolean): void {
+async function announce(up: UpFile, json: boolean): Promise<void> {
   if (json) {
     process.stdout.write(`${JSON.stringify(up)}\n`)
     return
@@ -170,6 +202,7 @@ function announce(up: UpFile, json: boolean): void {
     `  ${hopbine} fs${home} -ls /data`,
     `  ${hopbine} fs${home} -cat /data/hello.txt`,
     `  ${hopbine} admin status${home}`,
+    ...(up.platform === undefined ? [] : ['', ...(await platformLines(up.home, up.platform))]),
   ]
   process.stderr.write(`${lines.join('\n')}\n`)
 }

@@ -14,6 +14,8 @@ export interface HomeLayout {
   readonly runFolder: string
   readonly secretsFolder: string
   readonly tokenFile: string
+  /** With it the REST service encrypts the secrets that it keeps in the metadata. */
+  readonly sealingKeyFile: string
   /** Certificates; see common/pki/pki-folder.ts. */
   readonly pkiFolder: string
   readonly logsFolder: string
@@ -37,6 +39,7 @@ export function layoutOf(home: string): HomeLayout {
     runFolder: join(home, 'run'),
     secretsFolder: join(home, 'secrets'),
     tokenFile: join(home, 'secrets', 'rpc.token'),
+    sealingKeyFile: join(home, 'secrets', 'sealing.key'),
     pkiFolder: join(home, 'pki'),
     logsFolder: join(home, 'logs'),
     namenodeFolder: join(home, 'namenode'),

@@ -29,6 +29,15 @@ export interface UpNamenode {
   readonly socket: string
 }
 
+/** The REST service. */
+export interface UpPlatform {
+  readonly pid: number
+  /** Origins: of HTTPS, for which clients trust `pki/ca.pem`; of plain HTTP; and the one in links. */
+  readonly url: string
+  readonly httpUrl: string
+  readonly publicUrl: string
+}
+
 export interface UpFile {
   /** Of the `up` process. */
   readonly pid: number
@@ -45,6 +54,7 @@ export interface UpFile {
   readonly metrics: string
   /** All members of a group, in the order of their numbers; absent: the namenode is alone. */
   readonly namenodes?: readonly UpNamenode[]
+  readonly platform?: UpPlatform | undefined
 }
 
 /** Undefined where none is there. */

@@ -33,7 +33,8 @@ export class Running {
   #err = ''
 
   constructor(args: readonly string[], options: RunOptions = {}) {
-    const env = { ...process.env, ...options.env }
+    // Tests that need the REST service say `--platform on`; the others save its start.
+    const env = { HOPBINE_PLATFORM: 'off', ...process.env, ...options.env }
     this.child = spawn(LAUNCHER, [...args], {
       env,
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),

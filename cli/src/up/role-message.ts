@@ -9,6 +9,8 @@ export interface ReadyMessage {
   readonly port: number
   /** 0: no metrics page. */
   readonly metricsPort: number
+  /** Of the REST service's plain HTTP. */
+  readonly httpPort?: number | undefined
 }
 
 /** The role could not start and is about to exit; the sentence says why. */

@@ -14,6 +14,8 @@ export interface RunningRole {
   readonly port: number
   /** Undefined: no metrics page. */
   readonly metricsPort: number | undefined
+  /** Of the REST service's plain HTTP. */
+  readonly httpPort?: number | undefined
   stop(): Promise<void>
 }
 
@@ -102,8 +104,8 @@ function stopRequest(): Promise<void> {
 }
 
 function announce(options: RoleOptions, running: RunningRole): void {
-  const { host, port, metricsPort = 0 } = running
-  const message: ReadyMessage = { type: 'ready', host, port, metricsPort }
+  const { host, port, httpPort, metricsPort = 0 } = running
+  const message: ReadyMessage = { type: 'ready', host, port, httpPort, metricsPort }
   if (isSupervised()) {
     process.send?.(message)
     return

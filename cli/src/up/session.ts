@@ -10,6 +10,7 @@ import type { PreparedHome } from '../home/prepare.ts'
 import type { UpFile, UpNamenode, UpRole } from '../home/up-file.ts'
 import { writeWhole } from '../home/write-whole.ts'
 import { versionOf } from '../output/version.ts'
+import { describePlatform, PLATFORM, type PlatformChoice, platformSpec } from './platform-role.ts'
 import { ownIdentity } from './process-identity.ts'
 import type { ReadyMessage } from './role-message.ts'
 import {
@@ -28,10 +29,12 @@ export interface SessionOptions extends SpecOptions {
   readonly prepared: PreparedHome
   /** Directories of this machine where the top of the filesystem is mounted. */
   readonly mounts: readonly string[]
+  /** Undefined: no REST service. */
+  readonly platform: PlatformChoice | undefined
   /** Called when everything serves, before `up.json` is written; may throw. */
   onServing(): Promise<void>
   /** Called when `up.json` is there. */
-  onReady(up: UpFile): void
+  onReady(up: UpFile): Promise<void>
   onNotice(sentence: string): void
 }
 
@@ -67,7 +70,7 @@ export async function runSession(options: SessionOptions): Promise<number> {
     const early = await Promise.race([starting, signals.asked.then(() => undefined)])
     if (early === 'serving') {
       isReady = true
-      options.onReady(writeUpFile(options, supervisor, ports))
+      await options.onReady(writeUpFile(options, supervisor, ports))
       const failure = await Promise.race([lost, signals.asked.then(() => undefined)])
       if (failure !== undefined) throw new CommandError(failure)
     }
@@ -84,9 +87,11 @@ async function start(options: SessionOptions, supervisor: Supervisor, ports: Por
   const failure = await supervisor.start(() => datanodeSpecs(options, namenodesOf(supervisor), ports))
   if (failure !== undefined) throw new CommandError(failure)
   await options.onServing()
-  for (const [index, directory] of options.mounts.entries()) {
-    const mountFailure = await supervisor.startUser(mountSpec(options, index, directory))
-    if (mountFailure !== undefined) throw new CommandError(mountFailure)
+  const users = options.mounts.map((directory, index) => mountSpec(options, index, directory))
+  if (options.platform !== undefined) users.push(platformSpec(options, options.platform, ports))
+  for (const spec of users) {
+    const userFailure = await supervisor.startUser(spec)
+    if (userFailure !== undefined) throw new CommandError(userFailure)
   }
   return 'serving'
 }
@@ -119,6 +124,7 @@ function writeUpFile(options: SessionOptions, supervisor: Supervisor, ports: Por
   })
   const namenode = roles[0] as UpRole
   const { sockets } = options
+  const taken = portsOf(supervisor)
   const up: UpFile = {
     pid: process.pid,
     started: ownIdentity().started,
@@ -129,8 +135,9 @@ function writeUpFile(options: SessionOptions, supervisor: Supervisor, ports: Por
     socket: sockets[0] as string,
     metrics: namenode.metrics ?? '',
     ...(sockets.length === 1 ? {} : { namenodes: membersOf(options, ports) }),
+    platform: describePlatform(supervisor.user(PLATFORM), options.platform, taken),
   }
-  rememberPorts(options.layout, portsOf(supervisor))
+  rememberPorts(options.layout, taken)
   writeWhole(options.layout.upFile, `${JSON.stringify(up, undefined, 2)}\n`)
   return up
 }

@@ -31,6 +31,11 @@ export class Supervisor {
     this.#namenodes = wanted.map(spec => new SupervisedRole(spec, { ...events, onGivenUp }))
   }
 
+  /** One of those that use the servers. */
+  user(name: string): SupervisedRole | undefined {
+    return this.#users.find(({ spec }) => spec.role === name)
+  }
+
   get roles(): readonly SupervisedRole[] {
     return [...this.#namenodes, ...this.#datanodes]
   }
@@ -66,6 +71,7 @@ export class Supervisor {
    * cannot.
    */
   async startUser(spec: RoleSpec): Promise<string | undefined> {
+    if (this.#stopping) return undefined
     const role = new SupervisedRole(spec, this.#events)
     this.#users.push(role)
     this.#events.onStarting(spec.role)
