@@ -304,8 +304,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'lease-kept-in-handover',
     sentence: 'a leader keeps its lease after it asked a successor to stand',
     file: `${CORE}/leadership.ts`,
-    text: 'this.reads.forfeitLease()',
-    instead: '',
+    text: 'this.reads.forfeitLease()\n    this.#state.send',
+    instead: 'this.#state.send',
   },
   {
     name: 'lease-forgotten-at-restart',
