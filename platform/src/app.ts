@@ -2,6 +2,7 @@
  * The REST service as a Fastify app: plugins in the order in which a request meets them, then the routes. It
  * keeps no state of its own and listens nowhere.
  */
+
 import { randomUUID } from 'node:crypto'
 import { fastifyCookie } from '@fastify/cookie'
 import { type FastifyBaseLogger, type FastifyPluginAsync, fastify, LogController } from 'fastify'
@@ -17,6 +18,7 @@ import { validation } from './plugins/validation.ts'
 import { activityRoutes } from './routes/activities.ts'
 import { auditRoutes } from './routes/audit.ts'
 import { passwordRoutes, sessionRoutes } from './routes/auth.ts'
+import { certificateRoutes } from './routes/certificates.ts'
 import { datasetRoutes } from './routes/datasets.ts'
 import { discoveryRoutes } from './routes/discovery.ts'
 import { fileContentRoutes } from './routes/file-content.ts'
@@ -24,6 +26,7 @@ import { fileRoutes, fileTagRoutes } from './routes/files.ts'
 import { keyRoutes } from './routes/keys.ts'
 import { memberRoutes } from './routes/members.ts'
 import { oidcRoutes } from './routes/oidc.ts'
+import { outboxRoutes } from './routes/outbox.ts'
 import { pageRoutes } from './routes/pages.ts'
 import { projectRoutes } from './routes/projects.ts'
 import { quotaRoutes } from './routes/quotas.ts'
@@ -56,6 +59,8 @@ const NATIVE_ROUTES: readonly ((app: App) => void | Promise<void>)[] = [
   uploadRoutes,
   trashRoutes,
   quotaRoutes,
+  certificateRoutes,
+  outboxRoutes,
   auditRoutes,
   activityRoutes,
   serviceRoutes,

@@ -1,6 +1,8 @@
 /** What a platform service is started with, and its bounds. */
+
 import type { ConnectOptions } from '@hopbine/client/index.ts'
 import type { LogFormat } from '@hopbine/common/base/log.ts'
+import type { CertificateConfig } from './ca/certificates.ts'
 
 export const LIMITS = {
   /** Of one account, at one service; more are RATE_LIMITED. */
@@ -49,6 +51,7 @@ export interface PlatformConfig {
   readonly publicUrl?: string | undefined
   /** Addresses or networks whose `X-Forwarded-For` is believed. */
   readonly trustedProxies?: string[] | undefined
+  readonly certificates?: CertificateConfig | undefined
   readonly oidc?: OidcConfig | undefined
   readonly limits?: Partial<Limits>
   readonly logLevel: string

@@ -1,15 +1,20 @@
 /** Starts and stops a platform service: one operator session, the app, and its ports. */
+
 import { createServer as createHttpServer, type RequestListener } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import { isIPv6 } from 'node:net'
 import { hostname } from 'node:os'
 import { FileSystem } from '@hopbine/client/index.ts'
 import { type Logger, makeLogger } from '@hopbine/common/base/log.ts'
+import { pushRevocations } from '@hopbine/common/protocol/person-certificates.ts'
 import { Sealer } from './accounts/sealer.ts'
 import { buildApp } from './app.ts'
+import { Certificates } from './ca/certificates.ts'
 import { ServiceCertificate } from './ca/service-certificate.ts'
 import { LIMITS, type Limits, type PlatformConfig } from './config.ts'
 import { listen, serverOptions } from './listener.ts'
+import { stepHandlers } from './outbox/steps.ts'
+import { runOutbox } from './outbox/worker.ts'
 import type { App } from './services.ts'
 
 const LOOPBACK = '127.0.0.1'
@@ -40,13 +45,20 @@ export async function startPlatform(
   )
   const stopping = new AbortController()
   const publicUrl = config.publicUrl ?? httpUrl ?? url
-  const app = buildApp({ config, limits, operator, sealer, publicUrl, stopping: stopping.signal }, log)
+  const basics = { config, limits, operator, sealer, publicUrl, stopping: stopping.signal }
+  const services = { ...basics, certificates: new Certificates(basics) }
+  const app = buildApp(services, log)
+  const outbox = runOutbox({ ...basics, handlers: stepHandlers(services), log })
   parts.defer(async () => {
     stopping.abort()
     await ports.disposeAsync()
     await app.close()
+    // First, or a step would wait for a namenode that is away.
+    operator.close()
+    await outbox
   })
   await app.ready()
+  if (config.certificates?.pushUrls?.length) await operator.call(pushRevocations, {})
   serve = app.routing
   log.info({ url, httpUrl }, 'platform-ready')
   const running = parts.move()

@@ -1,4 +1,5 @@
 /** What routes work with. A file of routes exports one function of `(app: App)`. */
+
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import type { FileSystem } from '@hopbine/client/index.ts'
 import type {
@@ -9,6 +10,7 @@ import type {
   RawServerDefault,
 } from 'fastify'
 import type { Sealer } from './accounts/sealer.ts'
+import type { Certificates } from './ca/certificates.ts'
 import type { Limits, PlatformConfig } from './config.ts'
 
 export const API_PREFIX = '/api/v1'
@@ -19,6 +21,7 @@ export interface Services {
   /** The service's own session. What a person asks for goes through `request.fs` instead. */
   readonly operator: FileSystem
   readonly sealer: Sealer
+  readonly certificates: Certificates
   /** Origin for links; never taken from a request's Host header. */
   readonly publicUrl: string
   /** Aborted when the service begins to stop. */

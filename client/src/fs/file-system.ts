@@ -66,7 +66,7 @@ export class FileSystem {
     const rpc = await connectSession(options)
     const caller = spreading === undefined ? rpc : new spreading.SpreadReads(rpc, reads)
     const who = await rpc.welcome()
-    const home = homeOf(who.user)
+    const home = options.homeDirectory ?? homeOf(who.user)
     const leases = new LeaseRenewer(rpc)
     const session = { rpc: caller, blocks: new BlockPool(), leases, home, umask: options.umask ?? UMASK }
     return new FileSystem(session, rpc, who)

@@ -47,6 +47,8 @@ export interface ConnectOptions {
    * each connection, so a session outlives its certificate if the function renews it.
    */
   readonly certificate?: ProjectCertificate | (() => Promise<ProjectCertificate>)
+  /** Where relative paths start; absolute. Default `/user/NAME`. */
+  readonly homeDirectory?: string
   /** Act as this user; only a superuser's connection may. Default: who the connection is. */
   readonly user?: string
   /** Groups of `user`, the primary one first. Default: one group of the user's name. */

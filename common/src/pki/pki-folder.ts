@@ -21,7 +21,7 @@ import {
   openSync,
   readFileSync,
   renameSync,
-  writeSync,
+  writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { FsError } from '../base/errors.ts'
@@ -90,16 +90,16 @@ export function readSecret(path: string): string {
 }
 
 /** Readers see the old content or the new one, also after a crash. */
-export function writeWhole(path: string, text: string, mode = 0o600): void {
-  writeSynced(`${path}.${process.pid}.tmp`, text, mode)
+export function writeWhole(path: string, content: string | Buffer, mode = 0o600): void {
+  writeSynced(`${path}.${process.pid}.tmp`, content, mode)
   renameSync(`${path}.${process.pid}.tmp`, path)
   syncFolder(dirname(path))
 }
 
-export function writeSynced(path: string, text: string, mode = 0o600): void {
+export function writeSynced(path: string, content: string | Buffer, mode = 0o600): void {
   const file = openSync(path, 'w', mode)
   try {
-    writeSync(file, text)
+    writeFileSync(file, content)
     fsyncSync(file)
   } finally {
     closeSync(file)

@@ -6,6 +6,8 @@ import { flag, int, list, nothing, optional, record, text, type ValueOf } from '
 import { type Method, method } from './method.ts'
 import { paging } from './projects.ts'
 
+export const DOWNLOAD_FORMATS = ['pem', 'pkcs12', 'jks'] as const
+
 const facts = {
   /** Upper-case hexadecimal digits. */
   serial: text,

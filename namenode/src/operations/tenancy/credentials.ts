@@ -1,4 +1,5 @@
 /** API keys, sessions and one-time links. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import * as rpc from '@hopbine/common/protocol/credentials.ts'
 import type { CredentialRow } from '../../store/tenancy/credential-tables.ts'
@@ -20,6 +21,7 @@ import {
   requireAdmin,
   requireOperator,
 } from '../../tenancy/authority.ts'
+import { revokeAll } from '../../tenancy/certificates.ts'
 import { checkPlatformName } from '../../tenancy/names.ts'
 import { plainRead, plainWrite } from '../operation.ts'
 
@@ -111,6 +113,12 @@ const redeemLink = plainWrite(rpc.redeemLink, (tx, context, { prefix, passwordHa
     throw new FsError('UNAUTHENTICATED', 'this link has been used: ask an administrator for a new one')
   }
   endCredentials(tx, id, rpc.CREDENTIAL_KINDS)
+  revokeAll(
+    tx,
+    context,
+    tx.tenancy.certificates.unexpiredOfUser.all(id, context.seconds),
+    'the password was reset',
+  )
   changeLogin(tx, id, { ...UNLOCKED, passwordHash })
   audit(tx, context, { action: 'redeemLink', object: name })
   return {}
