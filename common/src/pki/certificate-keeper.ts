@@ -36,10 +36,10 @@ export class CertificateKeeper {
     this.#later()
   }
 
-  /** For a machine that was off for weeks: renews before anybody is shown the old certificate. */
+  /** For a machine that was off for weeks: renews before anybody is shown an expired certificate. */
   async catchUp(): Promise<void> {
     const { own, folder } = this.#options.credentials
-    if (Date.now() > renewalMs(own) && joinedAt(folder) === undefined) await this.#look()
+    if (Date.now() > own.notAfterMs && joinedAt(folder) === undefined) await this.#look()
   }
 
   async stop(): Promise<void> {
