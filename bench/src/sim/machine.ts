@@ -28,6 +28,7 @@ export interface AppliedWrite {
 interface PlainState {
   readonly appliedIndex: number
   readonly digest: number
+  readonly version: number
   readonly tree: PlainNode
   readonly replies: ReadonlyArray<readonly [number, Reply]>
 }
@@ -38,12 +39,15 @@ const TOO_LATE = 'TOO_LATE'
 export class MachineState {
   appliedIndex = 0
   digest = 0
+  /** The cluster version; see upgrade.ts. */
+  version = 1
   #tree = new FileTree()
   readonly #replies = new Map<number, Reply>()
 
   copy(): MachineState {
     const copy = new MachineState()
     copy.appliedIndex = this.appliedIndex
+    copy.version = this.version
     copy.digest = this.digest
     copy.#tree = this.#tree.copy()
     for (const [client, reply] of this.#replies) copy.#replies.set(client, reply)
@@ -52,16 +56,17 @@ export class MachineState {
 
   /** The state as the bytes of a snapshot. */
   encode(): Buffer {
-    const { appliedIndex, digest } = this
+    const { appliedIndex, digest, version } = this
     const replies = [...this.#replies]
-    const plain: PlainState = { appliedIndex, digest, tree: this.#tree.plain, replies }
+    const plain: PlainState = { appliedIndex, digest, version, tree: this.#tree.plain, replies }
     return Buffer.from(JSON.stringify(plain))
   }
 
   static decode(bytes: Buffer): MachineState {
-    const { appliedIndex, digest, tree, replies } = JSON.parse(bytes.toString()) as PlainState
+    const { appliedIndex, digest, version, tree, replies } = JSON.parse(bytes.toString()) as PlainState
     const state = new MachineState()
     state.appliedIndex = appliedIndex
+    state.version = version
     state.digest = digest
     state.#tree = FileTree.fromPlain(tree)
     for (const [client, reply] of replies) state.#replies.set(client, reply)

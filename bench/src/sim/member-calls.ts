@@ -39,6 +39,7 @@ export class MemberCalls {
 
   write(content: number, outcome: Outcome): void {
     this.#member.run(() => {
+      if (!this.#member.mayPropose(content)) return outcome(undefined)
       const { core } = this.#member
       const result = core?.propose(encodeContent(content))
       if (typeof result !== 'number' || core === undefined) return outcome(undefined)

@@ -329,6 +329,20 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     instead: '',
   },
   {
+    name: 'command-before-its-version',
+    sentence: 'a new command enters the log while members run the old program',
+    file: `${CORE}/cluster-version.ts`,
+    text: 'return since <= clusterVersion',
+    instead: 'return true',
+  },
+  {
+    name: 'version-without-the-absent',
+    sentence: 'the cluster version rises although a member that is away was not upgraded',
+    file: `${CORE}/cluster-version.ts`,
+    text: '.map(versionOf)',
+    instead: '.map(versionOf).filter(version => version > 0)',
+  },
+  {
     name: 'joint-never-left',
     sentence: 'a change of membership stops in the middle',
     file: `${CORE}/leadership.ts`,

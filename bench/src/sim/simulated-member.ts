@@ -19,6 +19,7 @@ import { SimulatedDisk } from './simulated-disk.ts'
 import type { Parcel, SimulatedNetwork } from './simulated-network.ts'
 import { SnapshotStream } from './snapshot-stream.ts'
 import { LogImage } from './stored-log.ts'
+import type { Upgrade } from './upgrade.ts'
 import { Violation } from './violation.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
@@ -39,6 +40,8 @@ export interface Surroundings {
   readonly compactEvery: number
   /** By the number that stands for them in the log. */
   writeOf(content: number): ClientWrite | undefined
+  /** In runs with a rolling upgrade. */
+  upgrade?: Upgrade
   readonly trace?: (event: TraceEvent) => void
 }
 
@@ -159,6 +162,10 @@ export class SimulatedMember {
       else if (message.type === 'snapshot-progress') this.#stream.noteProgress(message)
       else this.#core?.step(message)
     })
+  }
+
+  mayPropose(content: number): boolean {
+    return this.#world.upgrade?.mayPropose(this, content) ?? true
   }
 
   handOver(to: MemberId): void {
@@ -317,6 +324,7 @@ export class SimulatedMember {
       if (entry === undefined) throw new Violation('gap', `member ${this.id} lacks committed entry ${index}`)
       // A process that reads wrong bytes ends: its next start knows what to do about them.
       if (this.disk.cached.rotten.has(index)) throw new Died()
+      this.#world.upgrade?.noteApplied(this, contentOf(entry))
       const applied = this.state.apply(index, this.#world.writeOf(contentOf(entry)))
       this.#world.judge.noteApplied(this, entry, applied?.isFirst === true)
       this.calls.noteApplied(entry, applied?.answer)

@@ -14,6 +14,7 @@ import { checkHistory } from './linearizability.ts'
 import { Nemesis } from './nemesis.ts'
 import { type Surroundings, TICK_MS } from './simulated-member.ts'
 import { SimulatedNetwork } from './simulated-network.ts'
+import { Upgrade } from './upgrade.ts'
 import { Violation } from './violation.ts'
 import { VirtualTime } from './virtual-time.ts'
 
@@ -48,6 +49,8 @@ const STABLE_MS = 3000
 /** Quiet time in which a group must find a leader, finish its changes and bring everybody up to date. */
 const QUIET_MS = 20_000
 const CLIENTS = 4
+/** One seed in so many has a rolling upgrade. */
+const UPGRADE_EVERY = 5
 
 export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOptions): SimulationReport {
   const chance = new Chance(seed)
@@ -67,12 +70,14 @@ export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOpt
   const clients = new Clients(time, chance, judge, CLIENTS, callsPerSecond)
   judge.onDone = (content, index) => clients.noteFirstApplied(content, index)
   const nemesis = new Nemesis(world, group, clients)
+  if (seed % UPGRADE_EVERY === 0) world.upgrade = new Upgrade(world, group, seed, seconds * 500)
   let violation: SimulationReport['violation']
   try {
     time.runUntil(seconds * 1000)
     nemesis.stop()
     time.runUntil(seconds * 1000 + QUIET_MS)
     checkRecovery(group, judge)
+    world.upgrade?.checkDone()
     if (nemesis.isIdle) checkStability(group, network, time)
     clients.checkAnswered()
     const verdict = checkHistory(clients.history.calls)
@@ -85,7 +90,7 @@ export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOpt
     ...{ seed, voters, violation, simulatedMs: time.nowMs, events: time.events },
     ...{ elections: judge.elections, committed: judge.committedIndex, calls, repeated },
     ...{ answered, undecided, history: clients.history.events },
-    faults: nemesis.counts as Record<string, number>,
+    faults: { ...nemesis.counts, upgrade: world.upgrade?.restarts ?? 0 },
   }
 }
 
