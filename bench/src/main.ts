@@ -59,6 +59,7 @@ export async function runWorkload(
     ...(common.pin ? { core: SERVER_CORE } : {}),
     datanodes: workload.datanodes(values),
     namenodes: workload.namenodes?.(values) ?? common.namenodes,
+    firstLauncher: workload.firstLauncher?.(values),
     mustOwn: workload.mustOwn,
     keep: common.keep,
     transport: common.transport as 'tcp' | 'unix',

@@ -22,6 +22,8 @@ export interface ClusterOptions {
   readonly datanodes: number
   /** Members of the group of namenodes that is started. Default 1: one without a group. */
   readonly namenodes?: number
+  /** Another `hopbine` for the first start of each server. */
+  readonly firstLauncher?: string | undefined
   /** Core that the servers stay on. */
   readonly core?: number
   /** The workload stops servers itself, so a Hopbine that somebody else runs will not do. */
@@ -234,6 +236,7 @@ export class ProcessCluster {
     return {
       role,
       argv: [...own, '--metrics-port', '0', '--log-level', LOG_LEVEL],
+      launcher: this.#roles.has(role) ? undefined : this.#options.firstLauncher,
       logFile: this.home.logFile(role),
       environment: isInspected ? { NODE_OPTIONS: `--inspect=127.0.0.1:${inspectPort}` } : {},
       ...(core === undefined ? {} : { core }),

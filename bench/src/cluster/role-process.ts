@@ -13,6 +13,8 @@ import type { TcpAddress } from './home-folder.ts'
 
 export interface RoleStart {
   readonly role: string
+  /** Default: the `hopbine` of this checkout. */
+  readonly launcher?: string | undefined
   /** Words for `hopbine`. */
   readonly argv: readonly string[]
   readonly logFile: string
@@ -91,7 +93,7 @@ export class RoleProcess {
 
 function launch(start: RoleStart): ChildProcess {
   const log = openSync(start.logFile, 'a', 0o600)
-  const [command, ...argv] = [...(start.prefix ?? []), ...pinned(start.core), LAUNCHER, ...start.argv]
+  const [command, ...argv] = [...(start.prefix ?? []), ...pinned(start.core), start.launcher ?? LAUNCHER, ...start.argv]
   const child = spawn(command as string, argv, {
     stdio: ['ignore', log, log, 'ipc'],
     env: { ...process.env, ...start.environment },

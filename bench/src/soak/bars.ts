@@ -204,6 +204,61 @@ export const SOAK_RUNS: readonly SoakRun[] = [
   memoryRun('memory', MILLION, 400),
   memoryRun('memory-3', 3 * MILLION, 500),
   {
+    name: 'rolling',
+    workload: 'rolling',
+    args: [],
+    tenth: ['--rounds', '1'],
+    bars: [
+      noErrors,
+      { name: 'rolling restart, longest call', metric: 'longestCallMillis', atMost: 2_000, unit: 'ms' },
+    ],
+  },
+  {
+    name: 'catchup',
+    workload: 'catchup',
+    args: ['--seconds', '600'],
+    tenth: ['--seconds', '60'],
+    bars: [
+      noErrors,
+      { name: 'catching up against writing', metric: 'catchUpRatio', atLeast: 5, unit: 'times' },
+      flat('p99 while a follower catches up', 'p99Ratio'),
+    ],
+  },
+  {
+    name: 'snapshot',
+    workload: 'snapshot',
+    args: [],
+    tenth: ['--files', '100000', '--seconds', '10'],
+    bars: [noErrors, flat('p99 during a snapshot', 'p99Ratio')],
+  },
+  {
+    name: 'voters-create',
+    workload: 'voters',
+    args: ['--runs', '3'],
+    tenth: ['--files', '20000'],
+    bars: [
+      noErrors,
+      { name: 'creates, three voters against one', metric: 'rateRatio', atLeast: 0.334, unit: 'times' },
+      { name: 'CPU per create, three voters against one', metric: 'cpuRatio', atMost: 3.2, unit: 'times' },
+      {
+        name: 'fsyncs per create, three voters',
+        metric: 'fsyncsPerOpByVoters.3',
+        atMost: 0.1,
+        unit: 'fsyncs',
+      },
+    ],
+  },
+  {
+    name: 'voters-spotify',
+    workload: 'voters',
+    args: ['--load', 'spotify', ...PINNED_THRICE],
+    tenth: ['--load', 'spotify', '--files', '20000', '--seconds', '2'],
+    bars: [
+      noErrors,
+      { name: 'Spotify mix, three voters against one', metric: 'rateRatio', atLeast: 0.8, unit: 'times' },
+    ],
+  },
+  {
     name: 'failover',
     workload: 'failover',
     args: ['--kills', '100'],

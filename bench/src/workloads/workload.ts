@@ -27,6 +27,8 @@ export interface Workload {
   datanodes(values: Values<readonly OptionRow[]>): number
   /** How many namenodes it needs; absent: as many as were asked for. */
   namenodes?(values: Values<readonly OptionRow[]>): number
+  /** Another `hopbine` for the first start of each server; restarts use that of this checkout. */
+  firstLauncher?(values: Values<readonly OptionRow[]>): string | undefined
   /** It stops or kills servers. */
   readonly mustOwn: boolean
   prepare(bench: Bench, values: Values<readonly OptionRow[]>): Promise<void>
@@ -37,10 +39,14 @@ export interface Workload {
 
 /** Ties the type of `values` to the rows of `options`. */
 export function defineWorkload<const Rows extends readonly OptionRow[]>(
-  workload: Omit<Workload, 'options' | 'datanodes' | 'namenodes' | 'prepare' | 'measure' | 'cleanUp'> & {
+  workload: Omit<
+    Workload,
+    'options' | 'datanodes' | 'namenodes' | 'firstLauncher' | 'prepare' | 'measure' | 'cleanUp'
+  > & {
     readonly options: Rows
     datanodes(values: Values<Rows>): number
     namenodes?(values: Values<Rows>): number
+    firstLauncher?(values: Values<Rows>): string | undefined
     prepare?(bench: Bench, values: Values<Rows>): Promise<void>
     measure(bench: Bench, values: Values<Rows>, repetition: number): Promise<Metrics>
     cleanUp?(bench: Bench, values: Values<Rows>): Promise<void>
