@@ -60,6 +60,7 @@ t.test(
       'client and datanode found it',
     )
     t.match(readFileSync(join(first.home, 'datanode-1', 'namenodes'), 'utf8'), `2 ${host} ${port}\n`)
+    t.match(await done(other, 'fs', '-ls', '/tmp'), /blocks/, 'commands work in a home without `up`')
     t.match(await done(first, 'admin', 'cluster', 'remove', '2'), /has left/)
     t.equal((await newcomer.ended).code, 0)
     t.equal(await done(first, 'fs', '-cat', '/tmp/blocks'), input)

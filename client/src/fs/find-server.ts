@@ -5,6 +5,7 @@
  */
 
 import { readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
@@ -113,6 +114,9 @@ async function doorsOf(home: string, givenToken: string | undefined): Promise<Do
 
 /** Where the namenodes are, in the order of their numbers. */
 function parseUp(home: string, text: string | undefined): { socket?: string; rpc?: Address }[] {
+  // An `up` that is not ready yet has its lock; a namenode that was started by hand has only its socket.
+  const socket = join(home, 'run', 'namenode.sock')
+  if (text === undefined && existsSync(socket) && !existsSync(join(home, 'up.lock'))) return [{ socket }]
   if (text === undefined) throw notRunning(home)
   try {
     const up = JSON.parse(text) as Record<string, unknown>

@@ -10,6 +10,7 @@ import { memberAddress } from './session.ts'
 /**
  * One member tells another where it listens, once a second. `version` in the answer is the newest cluster
  * version that member `to` accepts, or 0 if somebody else listens there. `isRemoved` speaks of the caller.
+ * `reached` are the members that `to` has a connection with, so that two who both moved find each other.
  */
 export const introduceMember = method(
   320,
@@ -17,7 +18,7 @@ export const introduceMember = method(
   'session',
   2,
   record({ from: memberAddress, to: int }),
-  record({ version: u16, isRemoved: flag }),
+  record({ version: u16, isRemoved: flag, reached: list(memberAddress) }),
 )
 
 /**

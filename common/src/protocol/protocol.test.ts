@@ -196,7 +196,7 @@ const KNOWN: Record<string, string> = {
   declareOpenInodes: 'a00932edd266',
   declareCaching: '20f761895d58',
   acknowledgeInvalidations: '06f9ba04697a',
-  introduceMember: 'ab708537d06e',
+  introduceMember: '4ff79d816a55',
   pullSnapshot: '50ece4cefb66',
   addNamenode: 'edd41868559f',
   removeNamenode: '1bd071a0d6ca',

@@ -67,7 +67,7 @@ export class Members {
     return this.#options.roster().some(row => row.id === id && row.part === 'removed')
   }
 
-  /** A member, this one included, said where it listens. */
+  /** A member, this one included, said where it listens, or another one reaches it there. */
   introduce(member: Member): void {
     this.#introduced.set(member.id, member)
   }

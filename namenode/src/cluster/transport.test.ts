@@ -20,7 +20,7 @@ t.test('a hundred groups share two connections, and their heartbeats arrive in o
     authenticate: () => ({ user: 'u', groups: ['u'], superuser: true }),
     index: () => 0,
     dispatch: (connection, header) =>
-      connection.respond(header, introduceMember.response, { version: 2, isRemoved: false }),
+      connection.respond(header, introduceMember.response, { version: 2, isRemoved: false, reached: [] }),
     told(_connection, { shard }, payload) {
       if (read.length === 0) queueMicrotask(() => reads.push(read.splice(0)))
       read.push([shard, tellMember.request.decode(payload).message.to])

@@ -25,6 +25,8 @@ import { StateMachine } from './state-machine.ts'
 
 /** An open SQLite transaction is committed after so long, in milliseconds. */
 const COMMIT_MS = 100
+/** Followers take longer, and so write their hot pages less often; a restart has their log. */
+const FOLLOWER_COMMIT_MS = 1_000
 /** Commands waiting for their commit; more are refused with BUSY. */
 const PENDING_MAX = 65_536
 const GROUP_LOG_BYTES = 1024 * 1024 * 1024
@@ -272,7 +274,8 @@ export class Replica {
       this.#timed = undefined
     }
     if (this.machine.hasOpenTransaction) {
-      this.#cancelCommit ??= this.#options.host.timers.after(COMMIT_MS, () => this.#commitByTime())
+      const afterMs = this.isLeader ? COMMIT_MS : FOLLOWER_COMMIT_MS
+      this.#cancelCommit ??= this.#options.host.timers.after(afterMs, () => this.#commitByTime())
     }
   }
 

@@ -58,12 +58,13 @@ t.test('every member is replaced, and a client that knew one of the old ones nev
     await group.stopMember(old)
   }
   await t.rejects(group.startMember(1), { message: /was removed/ })
-  // Each comes back on another port, and finds the others by its roster alone.
-  for (const id of [4, 5, 6]) {
-    await group.untilLevel()
-    await group.stopMember(id)
-    await group.startMember(id, SMALL)
-  }
+  // Two come back on other ports at once. They find each other by way of the third, and then do without it.
+  await group.untilLevel()
+  for (const id of [4, 5]) await group.stopMember(id)
+  for (const id of [4, 5]) await group.startMember(id, SMALL)
+  await client.call(transferLeadership, { to: 4 })
+  await client.call(removeNamenode, { id: 6 })
+  await group.untilMembers('4 5')
   await check()
 })
 

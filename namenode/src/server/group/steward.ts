@@ -68,7 +68,8 @@ export class Steward {
     const isMeant = to === members.self && from.id !== members.self
     if (isMeant) members.introduce(from)
     this.#noteMembers()
-    return { version: isMeant ? version : 0, isRemoved: members.isRemoved(from.id) }
+    const reached = isMeant ? members.others.filter(({ id }) => this.#versionOf(id) > 0) : []
+    return { reached, version: isMeant ? version : 0, isRemoved: members.isRemoved(from.id) }
   }
 
   list(): ResponseOf<typeof listNamenodes> {
