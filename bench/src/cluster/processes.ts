@@ -137,6 +137,13 @@ export class ProcessCluster {
     return (await this.operator()).call(status, {})
   }
 
+  /** Fsyncs so far of each namenode's log; of a group that was not started here, the leader's alone. */
+  async fsyncs(): Promise<(number | undefined)[]> {
+    const group = this.#group
+    if (group === undefined) return [(await this.status()).fsyncs]
+    return Promise.all(group.numbers.map(async number => (await group.ask(number))?.fsyncs))
+  }
+
   /** Ends one server, gracefully or not. */
   async end(role: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (!this.isOwn) throw new BenchError('a Hopbine that was not started here is not stopped here')

@@ -93,7 +93,12 @@ export class RoleProcess {
 
 function launch(start: RoleStart): ChildProcess {
   const log = openSync(start.logFile, 'a', 0o600)
-  const [command, ...argv] = [...(start.prefix ?? []), ...pinned(start.core), start.launcher ?? LAUNCHER, ...start.argv]
+  const [command, ...argv] = [
+    ...(start.prefix ?? []),
+    ...pinned(start.core),
+    start.launcher ?? LAUNCHER,
+    ...start.argv,
+  ]
   const child = spawn(command as string, argv, {
     stdio: ['ignore', log, log, 'ipc'],
     env: { ...process.env, ...start.environment },

@@ -1,4 +1,4 @@
-/** What the namenodes used during a measurement: CPU time of all, and fsyncs of the one that leads. */
+/** What the namenodes used during a measurement: CPU time of all, and fsyncs of the one with the most. */
 import { cpuMicrosOf, machineBusyMicros } from '../machine/process-usage.ts'
 import type { ProcessCluster } from './processes.ts'
 
@@ -16,7 +16,7 @@ export async function meterServer(cluster: ProcessCluster): Promise<() => Promis
     const each = await Promise.all(pids.map(cpuMicrosOf))
     return each.reduce((sum, micros) => sum + micros, 0)
   }
-  const { fsyncs } = await cluster.status()
+  const before = await cluster.fsyncs()
   const machineMicros = await machineBusyMicros()
   const cpuMicros = await cpuOfAll()
   return async () => {
@@ -24,6 +24,7 @@ export async function meterServer(cluster: ProcessCluster): Promise<() => Promis
       cpuMicros: (await cpuOfAll()) - cpuMicros,
       machineMicros: (await machineBusyMicros()) - machineMicros,
     }
-    return { ...used, fsyncs: (await cluster.status()).fsyncs - fsyncs }
+    const each = (await cluster.fsyncs()).map((now = 0, at) => now - (before[at] ?? now))
+    return { ...used, fsyncs: Math.max(0, ...each) }
   }
 }

@@ -4,8 +4,8 @@
  * connection and never tries again; the session does that later.
  */
 
-import { readFile } from 'node:fs/promises'
 import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'

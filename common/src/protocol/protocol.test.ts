@@ -213,7 +213,7 @@ const KNOWN: Record<string, string> = {
   closeLocks: 'bf9f4c995711',
   declareOpens: 'acb11a2f485d',
   tellMember: '4069253f1ff7',
-  groupStatus: 'dd51a2c0333e',
+  groupStatus: 'ffe4667f87d0',
   memberRead: '6811f7c09d43',
   stateDigest: 'e61ee8db5de4',
   rebuildState: 'e811a7def334',

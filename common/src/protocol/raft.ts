@@ -146,6 +146,8 @@ export const groupStatus = method(
     members: list(groupMember),
     /** What is wrong with this member, in sentences. */
     troubles: list(text),
+    /** Of its log, since it was opened. */
+    fsyncs: int,
   }),
 )
 

@@ -173,8 +173,8 @@ export class Transport {
         answer => {
           route.version = answer.version
           for (const other of answer.reached) {
- if (other.id !== from.id && this.versionOf(shard, other.id) === 0) group.members.introduce(other)
-}
+            if (other.id !== from.id && this.versionOf(shard, other.id) === 0) group.members.introduce(other)
+          }
           if (answer.isRemoved) group.onRemoved()
         },
         ({ message }: Error) => this.#options.logger.debug({ member: id, message }, 'not-introduced'),

@@ -34,6 +34,8 @@ import { configurationsOf, entryOf } from './stored-entries.ts'
 const SELF: MemberId = 1
 /** A leader asks so seldom whether members that needed a snapshot have it, in ticks. */
 const SNAPSHOT_TICKS = 40
+/** Members that catch up get so many entries in one turn of the event loop, so that clients come between. */
+const BACKLOG_ENTRIES = 512
 /** Followers wait at least nine ticks of 50 ms: this leaves room for clocks whose speeds differ by 20 %. */
 const LEASE_MS = 350
 
@@ -94,6 +96,7 @@ export class RaftConsensus implements Consensus {
   /** It leads, and has committed an entry of its own term. */
   #serves = false
   #isPlanned = false
+  #hasReadBacklog = false
   #ticks = 0
   readonly #reads: ReadRequests
   /** Who waits for this member to lead. */
@@ -316,6 +319,7 @@ export class RaftConsensus implements Consensus {
   }
 
   #takeReady(): void {
+    this.#hasReadBacklog = false
     const ready = this.#core.ready()
     if (ready === undefined) return
     assert(ready.snapshot === undefined, 'a snapshot that is needed is fetched before it is stepped')
@@ -328,8 +332,11 @@ export class RaftConsensus implements Consensus {
 
   /** What the log forgot, or cannot read, only a snapshot can bring. */
   #readEntries(from: number, to: number, bytesMax: number): Entry[] | undefined {
+    const last = Math.min(to, from + BACKLOG_ENTRIES - 1)
+    if (last < to && this.#hasReadBacklog) return void this.#plan(true)
+    this.#hasReadBacklog ||= last < to
     try {
-      return from < this.#log.firstIndex ? undefined : this.#log.readSome(from, to, bytesMax).map(entryOf)
+      return from < this.#log.firstIndex ? undefined : this.#log.readSome(from, last, bytesMax).map(entryOf)
     } catch (error) {
       if (!isFsError(error, 'CORRUPT') || this.#group?.onLogDamaged === undefined) throw error
       this.#group.onLogDamaged()

@@ -23,6 +23,7 @@ export function groupReport(
     term,
     leader,
     serves,
+    fsyncs: replica.log.syncs,
     firstIndex: replica.log.firstIndex,
     lastIndex,
     committed,
