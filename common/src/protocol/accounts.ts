@@ -30,7 +30,7 @@ export const createAccount = method(
   500,
   'createAccount',
   'write',
-  1,
+  2,
   record({ name: text, email: text, isAdmin: flag, fullName: optional(text), keeper: optional(text) }),
   account,
 )

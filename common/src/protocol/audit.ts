@@ -51,7 +51,7 @@ export const readAudit = method(
   460,
   'readAudit',
   'read',
-  1,
+  2,
   record({ ...asked, userId: optional(int), action: optional(text), decision: optional(decision) }),
   page,
 )
@@ -59,18 +59,18 @@ export const readAudit = method(
  * What was done in a project, for all its members: the audit without refusals. Each record is also an event
  * `audit` of the change feed, with the project as `inodeId`.
  */
-export const readActivities = method(461, 'readActivities', 'read', 1, record(asked), page)
+export const readActivities = method(461, 'readActivities', 'read', 2, record(asked), page)
 /** Notes what only a door knows, in the caller's name. Not for connections with a person's certificate. */
 export const recordAudit = method(
   462,
   'recordAudit',
   'write',
-  1,
+  2,
   record({ projectId: int, action: text, object: text, decision, reason: text }),
   nothing,
 )
 /** Where the chain ends, as kept apart from the records. Administrators only. */
-export const auditHead = method(463, 'auditHead', 'read', 1, nothing, record({ sequence: int, hash: text }))
+export const auditHead = method(463, 'auditHead', 'read', 2, nothing, record({ sequence: int, hash: text }))
 
 export const AUDIT_METHODS: readonly Method<unknown, unknown>[] = [
   readAudit,

@@ -229,7 +229,7 @@ export const locateExtents = method(
   471,
   'locateExtents',
   'read',
-  1,
+  2,
   record({ inodeId: int, offset: int }),
   open.response,
 )

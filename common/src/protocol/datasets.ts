@@ -70,17 +70,17 @@ export const createDataset = method(
   420,
   'createDataset',
   'write',
-  1,
+  2,
   record({ projectId: int, name: text, ...settings }),
   dataset,
 )
-export const getDataset = method(421, 'getDataset', 'read', 1, record(named), dataset)
+export const getDataset = method(421, 'getDataset', 'read', 2, record(named), dataset)
 /** The project's own, and those shared with it, accepted or not. */
 export const listDatasets = method(
   422,
   'listDatasets',
   'read',
-  1,
+  2,
   record({ projectId: int, ...paging }),
   record({ items: list(dataset), more: flag }),
 )
@@ -92,7 +92,7 @@ export const updateDataset = method(
   423,
   'updateDataset',
   'write',
-  1,
+  2,
   record({ ...named, name: optional(text), ...settings, isPublic: optional(flag), ifVersions }),
   dataset,
 )
@@ -101,7 +101,7 @@ export const deleteDataset = method(
   424,
   'deleteDataset',
   'write',
-  1,
+  2,
   record({ ...named, ifVersions }),
   nothing,
 )
@@ -111,7 +111,7 @@ export const shareDataset = method(
   430,
   'shareDataset',
   'write',
-  1,
+  2,
   record({ ...named, target: text, permission }),
   share,
 )
@@ -120,20 +120,20 @@ export const unshareDataset = method(
   431,
   'unshareDataset',
   'write',
-  1,
+  2,
   record({ ...named, target: optional(text) }),
   nothing,
 )
 /** Accepts `OWNER::NAME` that was offered, or imports it if it is public. */
-export const acceptShare = method(432, 'acceptShare', 'write', 1, record(named), dataset)
+export const acceptShare = method(432, 'acceptShare', 'write', 2, record(named), dataset)
 /** Declines `OWNER::NAME`, or gives it up after it was accepted. */
-export const rejectShare = method(433, 'rejectShare', 'write', 1, record(named), nothing)
+export const rejectShare = method(433, 'rejectShare', 'write', 2, record(named), nothing)
 /** Of one of the project's own datasets, in order of `projectId`. */
 export const listShares = method(
   434,
   'listShares',
   'read',
-  1,
+  2,
   record({ ...named, ...paging }),
   record({ items: list(share), more: flag }),
 )
@@ -143,14 +143,14 @@ export const TAG_CHARACTERS_MAX = 16_384
 /** `schema` is a JSON Schema as text; the door that takes a tag checks the value against it. */
 export const tagSchema = record({ name: text, schema: text })
 /** Administrators only; a schema never changes. */
-export const createTagSchema = method(440, 'createTagSchema', 'write', 1, tagSchema, nothing)
+export const createTagSchema = method(440, 'createTagSchema', 'write', 2, tagSchema, nothing)
 /** Administrators only. NOT_EMPTY while a dataset has such a tag. */
-export const deleteTagSchema = method(441, 'deleteTagSchema', 'write', 1, record({ name: text }), nothing)
+export const deleteTagSchema = method(441, 'deleteTagSchema', 'write', 2, record({ name: text }), nothing)
 export const listTagSchemas = method(
   442,
   'listTagSchemas',
   'read',
-  1,
+  2,
   nothing,
   record({ items: list(tagSchema) }),
 )
@@ -159,7 +159,7 @@ export const setTag = method(
   443,
   'setTag',
   'write',
-  1,
+  2,
   record({ ...named, name: text, value: optional(text) }),
   nothing,
 )
@@ -167,7 +167,7 @@ export const listTags = method(
   444,
   'listTags',
   'read',
-  1,
+  2,
   record(named),
   record({ items: list(record({ name: text, value: text })) }),
 )

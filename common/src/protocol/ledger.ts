@@ -24,7 +24,7 @@ export const getProjectQuota = method(
   450,
   'getProjectQuota',
   'read',
-  1,
+  2,
   record({ projectId: int }),
   projectQuota,
 )
@@ -33,7 +33,7 @@ export const setProjectQuota = method(
   451,
   'setProjectQuota',
   'write',
-  1,
+  2,
   record({ projectId: int, limits: resources(optional(int)) }),
   projectQuota,
 )
@@ -44,7 +44,7 @@ export const reserve = method(
   452,
   'reserve',
   'write',
-  1,
+  2,
   record({ projectId: int, purpose: text, cpuSeconds: int, memoryBytes: int, gpus: int }),
   record({ reservationId: int }),
 )
@@ -56,7 +56,7 @@ export const settle = method(
   453,
   'settle',
   'write',
-  1,
+  2,
   record({ projectId: int, reservationId: int, cpuSeconds: int }),
   nothing,
 )
@@ -65,7 +65,7 @@ export const release = method(
   454,
   'release',
   'write',
-  1,
+  2,
   record({ projectId: int, reservationId: int }),
   nothing,
 )
@@ -74,7 +74,7 @@ export const usageHistory = method(
   455,
   'usageHistory',
   'read',
-  1,
+  2,
   record({ projectId: int, ...paging }),
   record({ items: list(record({ seconds: int, used: amounts })), more: flag }),
 )

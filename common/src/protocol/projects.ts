@@ -47,7 +47,7 @@ export const createProject = method(
   400,
   'createProject',
   'write',
-  1,
+  2,
   record({ name: text, description: text, owner: optional(text) }),
   project,
 )
@@ -56,7 +56,7 @@ export const getProject = method(
   401,
   'getProject',
   'read',
-  1,
+  2,
   record({ projectId: optional(int), name: optional(text) }),
   project,
 )
@@ -65,7 +65,7 @@ export const listProjects = method(
   402,
   'listProjects',
   'read',
-  1,
+  2,
   record({ all: flag, ...paging }),
   record({ items: list(project), more: flag }),
 )
@@ -74,7 +74,7 @@ export const updateProject = method(
   403,
   'updateProject',
   'write',
-  1,
+  2,
   record({
     projectId: int,
     name: optional(text),
@@ -89,7 +89,7 @@ export const deleteProject = method(
   404,
   'deleteProject',
   'write',
-  1,
+  2,
   record({ projectId: int, ifVersions }),
   nothing,
 )
@@ -101,7 +101,7 @@ export const breakGlass = method(
   405,
   'breakGlass',
   'write',
-  1,
+  2,
   record({ projectId: int, minutes: u32, reason: text }),
   nothing,
 )
@@ -111,15 +111,15 @@ export type Member = ValueOf<typeof member>
 
 /** `user` is the name or the address of an account. */
 const membership = record({ projectId: int, user: text, role })
-export const addMember = method(410, 'addMember', 'write', 1, membership, member)
+export const addMember = method(410, 'addMember', 'write', 2, membership, member)
 /** NOT_PERMITTED if no Data Owner would be left. */
-export const setMemberRole = method(411, 'setMemberRole', 'write', 1, membership, member)
+export const setMemberRole = method(411, 'setMemberRole', 'write', 2, membership, member)
 /** Data Owners remove anybody, others themselves. NOT_PERMITTED if no Data Owner would be left. */
 export const removeMember = method(
   412,
   'removeMember',
   'write',
-  1,
+  2,
   record({ projectId: int, user: text }),
   nothing,
 )
@@ -127,7 +127,7 @@ export const listMembers = method(
   413,
   'listMembers',
   'read',
-  1,
+  2,
   record({ projectId: int, ...paging }),
   record({ items: list(member), more: flag }),
 )
@@ -159,7 +159,7 @@ export const requestAccess = method(
   415,
   'requestAccess',
   'write',
-  1,
+  2,
   record({ project: text, share: optional(record({ dataset: text, forProjectId: int })), message: text }),
   accessRequest,
 )
@@ -168,7 +168,7 @@ export const listRequests = method(
   416,
   'listRequests',
   'read',
-  1,
+  2,
   record({ projectId: int, ...paging }),
   record({ items: list(accessRequest), more: flag }),
 )
@@ -180,7 +180,7 @@ export const answerRequest = method(
   417,
   'answerRequest',
   'write',
-  1,
+  2,
   record({ projectId: int, requestId: int, isGranted: flag, role: optional(role), answer: text }),
   accessRequest,
 )
@@ -205,7 +205,7 @@ export const search = method(
   419,
   'search',
   'read',
-  1,
+  2,
   record({ words: text, ...paging }),
   record({ items: list(searchHit), more: flag }),
 )

@@ -23,6 +23,6 @@ export const validEpochs = record({
 export type ValidEpochs = ValueOf<typeof validEpochs>
 
 /** Says which epoch a datanode enforces, and is answered as soon as the present one is another. */
-export const watchEpochs = method(470, 'watchEpochs', 'session', 1, record({ epoch: u32 }), validEpochs)
+export const watchEpochs = method(470, 'watchEpochs', 'session', 2, record({ epoch: u32 }), validEpochs)
 
 export const REVOCATION_METHODS: readonly Method<unknown, unknown>[] = [watchEpochs]

@@ -13,7 +13,7 @@ export const splice = method(
   560,
   'splice',
   'write',
-  1,
+  2,
   record({ from: text, to: text, offset: int, mayOverwrite: flag }),
   record({ status: fileStatus }),
 )

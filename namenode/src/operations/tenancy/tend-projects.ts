@@ -15,7 +15,7 @@ const SAMPLES_MAX = 500
 const USAGE_KEEP_SECONDS = 400 * 24 * 3600
 
 export const tendProjects = plainWrite(
-  method(490, 'tendProjects', 'write', 1, nothing, nothing),
+  method(490, 'tendProjects', 'write', 2, nothing, nothing),
   (tx, context) => {
     const { projects, usage } = tx.tenancy
     for (const project of projects.openPast.all(context.seconds)) shutOperatorsOut(tx, context, project)
