@@ -2,13 +2,14 @@
  * The `hopbine` command: finds the command named on the command line, loads that one only, runs it, and
  * turns its end into an exit code and at most one sentence. It holds no command itself.
  */
-import { COMMANDS, type CommandRow, GROUPS } from './commands/table.ts'
+import { COMMANDS, type CommandRow, GROUPS, NOUNS, type NounRow } from './commands/table.ts'
 import { CommandError, EXIT, UsageError } from './exit.ts'
 import type { Command } from './options/command.ts'
 
 /** Threads of Node's pool in a mount: names that the kernel forgets at a time, and room for other work. */
 const MOUNT_THREADS = '16'
 
+const NOUN_NAMES = NOUNS.map(row => row.name)
 const GENERAL_HELP_HEAD = 'Usage: hopbine COMMAND [OPTIONS]'
 const GENERAL_HELP_TAIL = [
   'hopbine COMMAND --help says more; hopbine fs -help lists the commands for files.',
@@ -23,21 +24,34 @@ async function main(args: readonly string[]): Promise<number> {
   if (name === '--version' || name === '-V') return printVersion()
   if (name === '--help' || name === '-h' || name === 'help') return printGeneralHelp(rest[0])
   if (name === 'fs' || name === 'dfs') return (await import('./fs/shell.ts')).runShell(rest)
-  if (name === 'admin') return admin(rest)
+  if (name === 'admin') return runGroup(name, (await import('./commands/admin.ts')).ADMIN_COMMANDS, rest)
   if (name === 'bench') return (await import('@hopbine/bench/main.ts')).runBench(rest)
+  const noun = NOUNS.find(row => row.name === name)
+  if (noun !== undefined) return runGroup(name, await verbsOf(noun), rest)
   return find(COMMANDS, name, rest, '')
 }
 
-async function admin(words: readonly string[]): Promise<number> {
-  const { ADMIN_COMMANDS } = await import('./commands/admin.ts')
+async function runGroup(
+  group: string,
+  rows: readonly CommandRow[],
+  words: readonly string[],
+): Promise<number> {
   const [name, ...rest] = words
-  if (name === undefined) throw new UsageError('a command is missing; hopbine admin --help lists them')
+  if (name === undefined) throw new UsageError(`a command is missing; hopbine ${group} --help lists them`)
   if (name === '--help' || name === '-h' || name === 'help') {
-    return printOverview('Usage: hopbine admin COMMAND [OPTIONS]', ADMIN_COMMANDS, [
-      'hopbine admin COMMAND --help says more.',
+    return printOverview(`Usage: hopbine ${group} COMMAND [OPTIONS]`, rows, [
+      `hopbine ${group} COMMAND --help says more.`,
     ])
   }
-  return find(ADMIN_COMMANDS, name, rest, 'admin ')
+  return find(rows, name, rest, `${group} `)
+}
+
+async function verbsOf(noun: NounRow): Promise<CommandRow[]> {
+  return (await noun.load()).commands.map(command => ({
+    name: command.name.slice(noun.name.length + 1),
+    sentence: command.sentence,
+    load: async () => ({ command }),
+  }))
 }
 
 /** Loads and runs the command of that name, or says what was probably meant. */
@@ -50,7 +64,7 @@ async function find(
   const row = rows.find(candidate => candidate.name === name)
   if (row !== undefined) return runCommand((await row.load()).command, rest)
   const { nearest } = await import('./options/nearest.ts')
-  const groups = prefix === '' ? Object.keys(GROUPS) : []
+  const groups = prefix === '' ? [...Object.keys(GROUPS), ...NOUN_NAMES] : []
   const close = nearest(name, [...groups, ...rows.map(candidate => candidate.name)])
   const hint =
     close === undefined ? `hopbine ${prefix}--help lists them` : `did you mean \`hopbine ${prefix}${close}\`?`
@@ -76,7 +90,7 @@ async function printVersion(): Promise<number> {
 async function printGeneralHelp(about: string | undefined): Promise<number> {
   if (about !== undefined) return main([about, '--help'])
   const groups = Object.entries(GROUPS).map(([name, sentence]) => ({ name, sentence }))
-  return printOverview(GENERAL_HELP_HEAD, [...groups, ...COMMANDS], GENERAL_HELP_TAIL)
+  return printOverview(GENERAL_HELP_HEAD, [...groups, ...COMMANDS, ...NOUNS], GENERAL_HELP_TAIL)
 }
 
 async function printOverview(
@@ -107,9 +121,9 @@ async function report(error: unknown, args: readonly string[]): Promise<number> 
 /** The words at the start that name a command. */
 function commandWords(args: readonly string[]): string[] {
   const [first = '', second = ''] = args
-  const known = [...Object.keys(GROUPS), ...COMMANDS.map(row => row.name)]
+  const known = [...Object.keys(GROUPS), ...NOUN_NAMES, ...COMMANDS.map(row => row.name)]
   if (!known.includes(first)) return []
-  return first === 'admin' && /^[a-z]/.test(second) ? [first, second] : [first]
+  return ['admin', ...NOUN_NAMES].includes(first) && /^[a-z]/.test(second) ? [first, second] : [first]
 }
 
 // Words for people may get lost, on a full disk or with their reader; the work goes on.

@@ -47,9 +47,82 @@ export const COMMANDS: readonly CommandRow[] = [
     load: () => import('./mounts.ts'),
   },
   {
+    name: 'login',
+    sentence: 'Sign in, to work with projects.',
+    load: () => import('../people/login.ts'),
+  },
+  {
+    name: 'logout',
+    sentence: 'Sign out.',
+    load: () => import('../people/logout.ts'),
+  },
+  {
+    name: 'search',
+    sentence: 'Find projects and datasets.',
+    load: () => import('../people/search.ts'),
+  },
+  {
+    name: 'audit',
+    sentence: 'Show who did what in a project, and who was refused.',
+    load: () => import('../people/audit.ts'),
+  },
+  {
     name: 'doctor',
     sentence: 'Say what is wrong with an installation and what to do about it.',
     load: () => import('./doctor.ts'),
+  },
+]
+
+export interface NounRow extends Omit<CommandRow, 'load'> {
+  load(): Promise<{ readonly commands: readonly Command[] }>
+}
+
+/** What people manage over the REST service, as `hopbine NOUN VERB`. */
+export const NOUNS: readonly NounRow[] = [
+  {
+    name: 'project',
+    sentence: 'Make and manage projects.',
+    load: () => import('../people/project.ts'),
+  },
+  {
+    name: 'member',
+    sentence: 'Add people to a project and give them roles.',
+    load: () => import('../people/member.ts'),
+  },
+  {
+    name: 'dataset',
+    sentence: 'Make and manage the datasets of a project.',
+    load: () => import('../people/dataset.ts'),
+  },
+  {
+    name: 'share',
+    sentence: 'Share datasets between projects, without copying.',
+    load: () => import('../people/share.ts'),
+  },
+  {
+    name: 'request',
+    sentence: 'Ask for access, and answer those who ask.',
+    load: () => import('../people/request.ts'),
+  },
+  {
+    name: 'quota',
+    sentence: 'Show and set what a project may use.',
+    load: () => import('../people/quota.ts'),
+  },
+  {
+    name: 'cert',
+    sentence: 'Get and revoke certificates for a project.',
+    load: () => import('../people/cert.ts'),
+  },
+  {
+    name: 'apikey',
+    sentence: 'Make and revoke API keys.',
+    load: () => import('../people/apikey.ts'),
+  },
+  {
+    name: 'user',
+    sentence: 'Manage accounts.',
+    load: () => import('../people/user.ts'),
   },
 ]
 

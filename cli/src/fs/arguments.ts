@@ -16,6 +16,8 @@ const GENERAL: Readonly<Record<string, string | undefined>> = {
   '--help': undefined,
   '--home': 'DIR',
   '--user': 'NAME',
+  '--project': 'NAME',
+  '--as': 'USER',
 }
 
 export function readArguments(command: FsCommand, words: readonly string[]): FsArguments {

@@ -7,6 +7,8 @@ import { allCommands } from './table.ts'
 const GENERAL = [
   ['--home DIR', 'The installation to work with (default ~/.hopbine, or HOPBINE_HOME).'],
   ['--user NAME[:GROUP,…]', 'Act as this user; superusers only (or HOPBINE_USER).'],
+  ['--project NAME', 'Work in this project, after `hopbine login` (or HOPBINE_PROJECT).'],
+  ['--as USER', 'With --project: which of the people who are signed in (or HOPBINE_AS).'],
   ['-D NAME=VALUE', 'How new files are stored: dfs.replication=2, dfs.blocksize=64m.'],
   ['--json', 'Print JSON, one value a line; for every command that prints results.'],
 ] as const

@@ -2,7 +2,7 @@
  * `hopbine fs`: finds the command, reads its arguments, connects, runs it and answers Hadoop's exit codes.
  * It holds no command itself.
  */
-import type { FileSystem } from '@hopbine/client/index.ts'
+import { FileSystem } from '@hopbine/client/index.ts'
 import { CommandError, EXIT, UsageError } from '../exit.ts'
 import { connectHome } from '../home/connect.ts'
 import { homeOf } from '../home/layout.ts'
@@ -50,7 +50,7 @@ function readLeading(words: readonly string[]): Leading {
   for (; position < words.length; position++) {
     const word = words[position] as string
     if (word === '--json' || word === '--help') flags.set(word.slice(1), '')
-    else if (word === '--home' || word === '--user' || word === '-D') {
+    else if (['--home', '--user', '--project', '--as', '-D'].includes(word)) {
       position += 1
       const value = words[position]
       if (value === undefined) throw wrong(`${word} needs a value`)
@@ -116,6 +116,14 @@ async function connectAndRun(
 }
 
 async function connect(flags: ReadonlyMap<string, string>): Promise<FileSystem> {
+  const project = flags.get('-project') ?? (process.env.HOPBINE_PROJECT || undefined)
+  if (project !== undefined) {
+    if (flags.has('-user')) throw wrong('in a project, say who you are with --as, not --user')
+    const { projectConnection } = await import('../people/project-connection.ts')
+    const as = flags.get('-as') ?? (process.env.HOPBINE_AS || undefined)
+    return FileSystem.connect(await projectConnection({ home: flags.get('-home'), as }, project))
+  }
+  if (flags.has('-as')) throw wrong('--as needs --project NAME')
   const [user, groups] = (flags.get('-user') ?? process.env.HOPBINE_USER ?? '').split(':')
   return connectHome(homeOf(flags.get('-home')), {
     ...(user === undefined || user === '' ? {} : { user }),

@@ -2,8 +2,10 @@
  * The trash, laid out as Hadoop's: what is removed moves to `/user/NAME/.Trash/Current/` under its whole
  * path; `expunge` turns `Current` into a checkpoint named by the time and drops old checkpoints.
  */
+
 import { joinPath, parentPath } from '@hopbine/client/fs/paths.ts'
 import { type FileSystem, isFsError } from '@hopbine/client/index.ts'
+import { PROJECTS_PATH } from '@hopbine/common/protocol/projects.ts'
 import { checkpointName } from '../output/times.ts'
 import { ShellError } from './path-error.ts'
 
@@ -18,9 +20,11 @@ export class Trash {
   readonly #fs: FileSystem
   readonly #root: string
   readonly #current: string
+  readonly #isInProject: boolean
 
   constructor(fs: FileSystem) {
     this.#fs = fs
+    this.#isInProject = isWithin(fs.homeDirectory, PROJECTS_PATH)
     this.#root = joinPath(fs.homeDirectory, '.Trash')
     this.#current = joinPath(this.#root, 'Current')
   }
@@ -29,6 +33,7 @@ export class Trash {
    * Moves a path to the trash and answers where it lies; undefined for a path that is in the trash already.
    */
   async moveIn(path: string): Promise<string | undefined> {
+    if (this.#isInProject) return (await import('./project-trash.ts')).moveToDatasetTrash(this.#fs, path)
     if (isWithin(path, this.#root) && path !== this.#root) return undefined
     if (isWithin(this.#root, path)) {
       throw new ShellError(`Cannot move "${path}" to the trash, as it contains the trash`)
@@ -45,6 +50,7 @@ export class Trash {
 
   /** Drops checkpoints older than `keepMs`, then makes one of `Current`. Tells each step. */
   async expunge(now: Date, keepMs: number, tell: (what: string) => void): Promise<void> {
+    if (this.#isInProject) throw new ShellError('each dataset has its own trash: use -rm -r DATASET/.trash')
     for (const { path, madeAt } of await this.#checkpoints()) {
       if (now.getTime() - madeAt.getTime() < keepMs) continue
       await this.#fs.delete(path, { recursive: true })

@@ -18,6 +18,8 @@ export interface HomeLayout {
   readonly sealingKeyFile: string
   /** Certificates; see common/pki/pki-folder.ts. */
   readonly pkiFolder: string
+  /** People who are signed in; see people/logins.ts. */
+  readonly loginsFolder: string
   readonly logsFolder: string
   readonly namenodeFolder: string
   /** Says that the home has a group of namenodes. */
@@ -41,6 +43,7 @@ export function layoutOf(home: string): HomeLayout {
     tokenFile: join(home, 'secrets', 'rpc.token'),
     sealingKeyFile: join(home, 'secrets', 'sealing.key'),
     pkiFolder: join(home, 'pki'),
+    loginsFolder: join(home, 'logins'),
     logsFolder: join(home, 'logs'),
     namenodeFolder: join(home, 'namenode'),
     groupFile: join(home, 'group.json'),

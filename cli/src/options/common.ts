@@ -10,6 +10,15 @@ export const homeOption = {
   setting: true,
 } as const satisfies OptionRow
 
+export const asOption = {
+  name: 'as',
+  type: 'text',
+  value: 'USER',
+  defaultNote: 'the last',
+  sentence: 'Which of the people who are signed in here.',
+  setting: true,
+} as const satisfies OptionRow
+
 export const jsonOption = {
   name: 'json',
   type: 'flag',

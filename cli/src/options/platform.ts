@@ -1,8 +1,10 @@
 /** Options of the REST service that `hopbine up` hands on to `hopbine platform`. */
+
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { PlatformConfig } from '@hopbine/platform/config.ts'
 import { UsageError } from '../exit.ts'
+import { certificateOptions, certificateSettings } from './certificates.ts'
 import type { OptionRow, Values } from './row.ts'
 
 export const publicUrlOption = {
@@ -45,6 +47,7 @@ export const platformOptions = [
     sentence: 'File with its client secret there.',
     setting: true,
   },
+  ...certificateOptions,
 ] as const satisfies readonly OptionRow[]
 
 type Given = Values<typeof platformOptions>
@@ -52,9 +55,10 @@ type Given = Values<typeof platformOptions>
 /** Throws UsageError. */
 export function platformSettings(
   values: Given,
-): Pick<PlatformConfig, 'publicUrl' | 'oidc' | 'trustedProxies'> {
+): Pick<PlatformConfig, 'publicUrl' | 'oidc' | 'trustedProxies' | 'certificates'> {
   const { 'oidc-issuer': issuer, 'oidc-client-id': clientId, 'oidc-secret-file': secretFile } = values
   const common = {
+    certificates: certificateSettings(values),
     publicUrl: originOf(values['public-url']),
     trustedProxies: values['trusted-proxies']?.split(',').map(networkOf),
   }
@@ -68,7 +72,7 @@ export function platformSettings(
 export function platformWords(values: Given): string[] {
   platformSettings(values)
   return platformOptions.flatMap(({ name }) =>
-    values[name] === undefined ? [] : [`--${name}`, values[name]],
+    values[name] === undefined ? [] : [`--${name}`, String(values[name])],
   )
 }
 

@@ -3,7 +3,7 @@
  * program does. It reads and writes no files.
  */
 import { ADMIN_COMMANDS } from '../commands/admin.ts'
-import { COMMANDS } from '../commands/table.ts'
+import { COMMANDS, NOUNS } from '../commands/table.ts'
 import type { FsCommand } from '../fs/command.ts'
 import { allCommands } from '../fs/table.ts'
 import type { Command } from './command.ts'
@@ -41,6 +41,10 @@ Relative paths start at \`/user/NAME\`. Patterns: \`*\` and \`?\` within a name,
 superusers; \`HOPBINE_USER\` does the same. \`-D\` says how new files are stored: \`dfs.replication=2\`
 copies of each block, \`dfs.blocksize=64m\` for the largest block.
 
+With \`--project NAME\` you work in that project as who is signed in (or \`--as USER\`), with a certificate
+that is fetched and renewed for you. Relative paths then start at \`/Projects/NAME\`, and \`-rm\` moves to
+the trash of the dataset, which the REST service lists and restores from.
+
 Files that are copied appear whole or not at all: a large one is \`NAME._COPYING_\` until it is complete.
 Ctrl-C removes it, except with \`--resume\`, which lets a later run go on there. A run with \`--resume\`
 skips files of the same size that were made after the source was last changed; a folder at the destination
@@ -52,7 +56,8 @@ is taken for the earlier run's if everything in it has its like in the source.
 export async function referencePage(): Promise<string> {
   const top = await Promise.all(COMMANDS.map(async row => (await row.load()).command))
   const admin = await Promise.all(ADMIN_COMMANDS.map(async row => (await row.load()).command))
-  const sections = [...top, ...admin].map(commandSection)
+  const verbs = await Promise.all(NOUNS.map(async row => (await row.load()).commands))
+  const sections = [...top, ...verbs.flat(), ...admin].map(commandSection)
   const fsCommands = (await allCommands()).map(fsSection)
   return [HEAD, ...sections, FS_HEAD, ...fsCommands].join('\n')
 }

@@ -245,12 +245,18 @@ function endingOf(authority: TestAuthority, port: number, frame: Buffer): Promis
   })
 }
 
-t.test('a namenode renews its own certificate, and shows the new one without a restart', async t => {
-  const authority = await authorityFor(t, 8_000)
+t.test('a namenode that was off until its certificate expired has a new one before it listens', async t => {
+  const authority = await authorityFor(t, -1_000)
   const { port } = await served(t, authority)
-  const before = await shownBy(authority, port)
-  t.ok(before.validToDate.getTime() < Date.now() + 10_000)
-  await until(async () => (await shownBy(authority, port)).validToDate.getTime() > Date.now() + 60_000)
+  t.ok((await shownBy(authority, port)).validToDate.getTime() > Date.now())
+})
+
+t.test('a namenode renews its own certificate, and shows the new one without a restart', async t => {
+  // Due at once, since a certificate begins five minutes before it is made.
+  const authority = await authorityFor(t, 120_000)
+  const before = new X509Certificate(readFileSync(authority.folder.nodeFile))
+  const { port } = await served(t, authority)
+  await until(async () => (await shownBy(authority, port)).validToDate.getTime() > Date.now() + 600_000)
   const after = await shownBy(authority, port)
   t.equal(after.subjectAltName, before.subjectAltName)
   t.notSame(fingerprintOf(after), fingerprintOf(before))
