@@ -69,7 +69,7 @@ function linesOf({ answered, elections, violations, failover }: PartitionsReport
     ...violations,
     ...Object.entries(failover).map(
       ([fault, { medianMillis, p99Millis }]) =>
-        `  ${fault.padEnd(8)} first write: median ${medianMillis} ms, p99 ${p99Millis} ms`,
+        `  ${fault.padEnd(10)} first write: median ${medianMillis} ms, p99 ${p99Millis} ms`,
     ),
   ]
 }
@@ -178,7 +178,13 @@ async function play(
 
 /** A member that differed on the way has been rebuilt since: only the logs still tell. */
 async function differences({ group, rpc }: Stage): Promise<string[]> {
-  const { findings } = await verifyReplicas(rpc)
+  const deadline = performance.now() + LEVEL_MS
+  let { findings } = await verifyReplicas(rpc)
+  // Connections that the last fault broke may keep a member out of a comparison.
+  while (findings.length > 0 && performance.now() < deadline) {
+    await sleep(CALM_MS)
+    findings = (await verifyReplicas(rpc)).findings
+  }
   const alarmed = group.members.numbers.filter(member =>
     /replica-differs|replicas-disagree/.test(readFileSync(group.home.logFile(`namenode-${member}`), 'utf8')),
   )

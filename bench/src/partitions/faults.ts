@@ -1,4 +1,5 @@
 /** What is done to a leader. After each of these the others are a majority that can talk, and must go on. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { PartedGroup } from './parted-group.ts'
 
 /** Resolves when the fault is in force, to what ends it. */
@@ -17,6 +18,10 @@ function partition(links: (leader: number, others: number[]) => Link[]): Fault {
   }
 }
 
+const isolate = partition((leader, others) => bothWays([leader], others))
+/** How long a leader that woke up stays cut off, in milliseconds. */
+const ALONE_MS = 500
+
 export const FAULTS: Readonly<Record<string, Fault>> = {
   async kill(group, leader) {
     await group.processOf(leader).end('SIGKILL')
@@ -26,7 +31,20 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     group.processOf(leader).signal('SIGSTOP')
     return async () => group.processOf(leader).signal('SIGCONT')
   },
-  isolate: partition((leader, others) => bothWays([leader], others)),
+  isolate,
+  /**
+   * It is stopped, and wakes up cut off: only then does it take reads after its successor's writes. One that
+   * is merely stopped hears of the successor first, and one that is merely cut off gives up in time.
+   */
+  async oversleep(group, leader) {
+    group.processOf(leader).signal('SIGSTOP')
+    const heal = await isolate(group, leader)
+    return async () => {
+      group.processOf(leader).signal('SIGCONT')
+      await sleep(ALONE_MS)
+      await heal()
+    }
+  },
   /** It hears the others, and nobody hears it. */
   mute: partition((leader, others) => linksOf([leader], others)),
   /** Its heartbeats arrive, and no answer does. */

@@ -12,14 +12,14 @@ const measure = (...args: string[]) =>
 t.test('five members stay linearizable through kills, pauses and partitions', { skip }, async t => {
   const report = await measure('--members', '5')
   t.same(report.violations, [])
-  t.equal(report.elections, 6, 'every fault deposed a leader')
+  t.equal(report.elections, 7, 'every fault deposed a leader')
 })
 
 t.test(
   'a leader with a lease serves no stale read after a pause or behind a partition',
   { skip },
   async t => {
-    const report = await measure('--lease-reads', '--faults', 'stop,isolate')
+    const report = await measure('--lease-reads', '--faults', 'oversleep,isolate')
     t.same(report.violations, [])
     t.equal(report.elections, 2)
   },

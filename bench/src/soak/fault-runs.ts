@@ -11,7 +11,7 @@ const HOPBINE = join(import.meta.dirname, '../../../scripts/hopbine')
 export const FAULT_RUNS = [
   { name: 'sim', words: 'sim --seeds', count: 10_000 },
   { name: 'kills', words: 'partitions --faults kill --rounds', count: 200 },
-  { name: 'partitions', words: 'partitions --faults stop,isolate,mute,deafen --rounds', count: 20 },
+  { name: 'partitions', words: 'partitions --faults stop,oversleep,isolate,mute,deafen --rounds', count: 20 },
   { name: 'partitions-5', words: 'partitions --members 5 --lease-reads --rounds', count: 10 },
 ] as const
 

@@ -160,7 +160,7 @@ t.test(
     const untilWrites = (outcome: string) =>
       until(`writes end in ${outcome}`, async () => (await outcomeOf(make(`/${made++}`))) === outcome)
     await makeLeader(group, 1)
-    await fill(1, 2.5 * MIB)
+    await fill(1, 1.5 * MIB)
     await until('another one leads', async () => (await group.leader()) !== 1)
     await untilWrites('done')
     await until('member 1 is behind', async () =>
