@@ -1,9 +1,11 @@
 /** People's certificates from the REST service to the RPC door, with the cluster's own issuer. */
+
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { SCOPES } from '@hopbine/common/protocol/credentials.ts'
 import type { PersonCertificate } from '@hopbine/common/protocol/person-certificates.ts'
 import { until } from '@hopbine/namenode/testing/until.ts'
 import t from 'tap'
@@ -75,6 +77,19 @@ t.test('strangers, administrators and keys with fewer scopes get none', async t 
   ] as const) {
     t.equal(await api.status('POST', CERTIFICATES, { csr }), status)
     t.equal(await api.status('POST', `${CERTIFICATES}/download`, { format: 'pem' }), status)
+  }
+})
+
+t.test('a key that ends soon gets no certificate that lasts a day', async t => {
+  const { token } = await ada.api.ok('POST', '/keys', {
+    name: 'brief',
+    scopes: SCOPES.filter(scope => scope !== 'ADMIN'),
+    lifeSeconds: 600,
+  })
+  const api = platform.api.bearing(String(token))
+  const downloaded = await api.ok<Held>('POST', `${CERTIFICATES}/download`, { format: 'pem' })
+  for (const { certificate } of [downloaded, await obtain({ ...ada, api }, 'lab')]) {
+    t.ok(certificate.expiresSeconds <= Date.now() / 1000 + 600)
   }
 })
 

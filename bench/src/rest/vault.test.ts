@@ -56,8 +56,11 @@ async function startVault(t: Test, folder: string, token: string): Promise<strin
       said += chunk
     })
   await until('Vault serves', () => said.includes('Root Token:') || child.exitCode !== null)
-  if (child.exitCode !== null) throw new Error(said)
-  return `http://${address}/v1`
+  if (child.exitCode === null) return `http://${address}/v1`
+  await ended
+  // Somebody else may take a free port before Vault has started.
+  if (said.includes('address already in use')) return startVault(t, folder, token)
+  throw new Error(said)
 }
 
 t.test('Vault signs, is told of revocations, and what fails there is retried', { skip }, async t => {

@@ -2,11 +2,26 @@
  * The register of people's certificates, each for one account in one project. The platform service has them
  * signed and enters them; a namenode lets in only what is entered here and not revoked.
  */
+import { FsError } from '../base/errors.ts'
 import { flag, int, list, nothing, optional, record, text, type ValueOf } from '../wire/codec.ts'
 import { type Method, method } from './method.ts'
 import { paging } from './projects.ts'
 
 export const DOWNLOAD_FORMATS = ['pem', 'pkcs12', 'jks'] as const
+
+/**
+ * Of one member that have not expired, or did within a day. Revoked ones count, or the revocation list would
+ * have no bound.
+ */
+export const RECENT_CERTIFICATES_MAX = 256
+
+/** Throws NOT_PERMITTED while a member has that many: asked before signing, and again when entering. */
+export function requireRoom(fullUntilSeconds: number, nowSeconds: number): void {
+  if (nowSeconds >= fullUntilSeconds) return
+  const what = `you have had ${RECENT_CERTIFICATES_MAX} certificates for this project lately`
+  const until = new Date(fullUntilSeconds * 1000).toISOString()
+  throw new FsError('NOT_PERMITTED', `${what}: use one of them, or wait until ${until}`)
+}
 
 const facts = {
   /** Upper-case hexadecimal digits. */
@@ -34,7 +49,7 @@ const page = record({ items: list(personCertificate), more: flag })
 
 /**
  * Enters a certificate of the caller. `sealed`: its key and chain, if the platform made the key and keeps it
- * for downloads. NOT_PERMITTED for a member with too many that have not expired.
+ * for downloads. NOT_PERMITTED for a member with too many.
  */
 export const enterCertificate = method(
   580,
@@ -55,6 +70,8 @@ export const ownCertificate = method(
     userId: int,
     commonName: text,
     kept: optional(record({ certificate: personCertificate, sealed: text })),
+    /** See `requireRoom`. */
+    fullUntilSeconds: int,
   }),
 )
 /** Data Owners and administrators see all of the project, other members their own. */

@@ -160,7 +160,7 @@ const KNOWN: Record<string, string> = {
   claimIdempotencyKey: '3c9e629cfa6c',
   settleIdempotencyKey: '4c4f140b2106',
   enterCertificate: '61403b05c337',
-  ownCertificate: '41f875cafc7b',
+  ownCertificate: 'f14063278e6b',
   listCertificates: '9ab72a34fb4d',
   revokeCertificate: 'b7d94e6f3cf1',
   revokedCertificates: 'd6655795c3be',

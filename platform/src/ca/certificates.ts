@@ -3,6 +3,7 @@
  * and keeps sealed. None is handed out before the namenode has entered it, which checks the membership again.
  * Each `fs` here speaks for the person.
  */
+
 import { randomBytes, X509Certificate } from 'node:crypto'
 import type { FileSystem, ProjectCertificate } from '@hopbine/client/index.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'
@@ -16,7 +17,10 @@ import {
   enterCertificate,
   ownCertificate,
   type PersonCertificate,
+  requireRoom,
+  revocationStamp,
 } from '@hopbine/common/protocol/person-certificates.ts'
+import type { Caller } from '../accounts/caller.ts'
 import type { Sealer } from '../accounts/sealer.ts'
 import type { CertificateAuthority, SigningRequest } from './certificate-authority.ts'
 import { ClusterAuthority } from './cluster-authority.ts'
@@ -40,6 +44,13 @@ export interface Issued extends Omit<ProjectCertificate, 'key'> {
 }
 export type IssuedWithKey = Issued & ProjectCertificate
 
+/** A request that names a project. */
+interface Applicant {
+  readonly fs: FileSystem
+  readonly project: { readonly id: number }
+  readonly caller: Caller
+}
+
 interface Surroundings {
   readonly config: { readonly pkiFolder: string; readonly certificates?: CertificateConfig | undefined }
   readonly operator: FileSystem
@@ -48,18 +59,22 @@ interface Surroundings {
 }
 
 const LIFE_SECONDS_DEFAULT = 24 * 3600
+const LIST_KEPT_MS = 5_000
 const PASSWORD_BYTES = 24
 
 export class Certificates {
   readonly authority: CertificateAuthority
   readonly #signer: Signer
   readonly #sealer: Sealer
+  readonly #operator: FileSystem
   readonly #lifeSeconds: number
+  #list: { stamp: number; untilMs: number; pem: Promise<string> } | undefined
 
   constructor({ config, operator, sealer, stopping }: Surroundings) {
     const { vault, lifeSeconds = LIFE_SECONDS_DEFAULT } = config.certificates ?? {}
     this.#signer = requireSigner(config.pkiFolder)
     this.#sealer = sealer
+    this.#operator = operator
     this.#lifeSeconds = lifeSeconds
     this.authority = vault
       ? new VaultAuthority(vault, stopping)
@@ -71,9 +86,25 @@ export class Certificates {
     return this.#signer.roots
   }
 
-  /** For the key of a request (DER); a life beyond the configured one is cut. Throws INVALID_ARGUMENT. */
-  issue(fs: FileSystem, projectId: number, csr: Buffer, lifeSeconds = this.#lifeSeconds): Promise<Issued> {
-    return this.#issue(fs, projectId, { csr, lifeSeconds: Math.min(lifeSeconds, this.#lifeSeconds) })
+  /** The authority's, which is asked again only after a revocation or some seconds: anybody may call this. */
+  async revocationList(): Promise<string> {
+    const { stamp } = await this.#operator.call(revocationStamp, {})
+    if (this.#list?.stamp !== stamp || Date.now() > this.#list.untilMs) {
+      this.#list = { stamp, untilMs: Date.now() + LIST_KEPT_MS, pem: this.authority.revocationList() }
+    }
+    return this.#list.pem
+  }
+
+  /**
+   * For the key of a request (DER). Its life is cut to the configured one, and to that of the caller's API
+   * key. Throws INVALID_ARGUMENT.
+   */
+  issue({ fs, project, caller }: Applicant, csr: Buffer, askedSeconds = this.#lifeSeconds): Promise<Issued> {
+    const leftSeconds = Math.max(1, Math.floor(endOf(caller) - Date.now() / 1000))
+    return this.#issue(fs, project.id, {
+      csr,
+      lifeSeconds: Math.min(askedSeconds, this.#lifeSeconds, leftSeconds),
+    })
   }
 
   /** The one that the platform keeps; made first if there is none, it is due, or the project was renamed. */
@@ -89,16 +120,20 @@ export class Certificates {
     return { ...(await this.#issue(fs, projectId, { csr, lifeSeconds: this.#lifeSeconds }, key)), key }
   }
 
-  /** The same on its way to the person, which the audit notes, with a fresh password for key stores. */
-  async handOut(
-    fs: FileSystem,
-    projectId: number,
-    format: string,
-  ): Promise<IssuedWithKey & { password: string }> {
-    const issued = await this.keep(fs, projectId)
+  /**
+   * The same on its way to the person, which the audit notes, with a fresh password for key stores. An API
+   * key that ends sooner gets one of its own.
+   */
+  async handOut(applicant: Applicant, format: string): Promise<IssuedWithKey & { password: string }> {
+    const { fs, project, caller } = applicant
+    let issued = await this.keep(fs, project.id)
+    if (issued.certificate.expiresSeconds > endOf(caller)) {
+      const key = makeKey().keyPem
+      issued = { ...(await this.issue(applicant, await makeRequest(key, caller.account.name))), key }
+    }
     const object = issued.certificate.serial
     await fs.call(recordAudit, {
-      projectId,
+      projectId: project.id,
       action: 'downloadCertificate',
       object,
       decision: 'allowed',
@@ -108,8 +143,8 @@ export class Certificates {
   }
 
   /** In the fields that Hopsworks' clients read; the stores are JKS in base64. */
-  async javaCredentials(fs: FileSystem, projectId: number) {
-    const { certificate, key, chain, root, password } = await this.handOut(fs, projectId, 'jks')
+  async javaCredentials(applicant: Applicant) {
+    const { certificate, key, chain, root, password } = await this.handOut(applicant, 'jks')
     const [clientCert = '', ...above] = blocksIn(chain, 'CERTIFICATE')
     return {
       kStore: keyStore(certificate.commonName, key, chain, password).toString('base64'),
@@ -127,7 +162,8 @@ export class Certificates {
     asked: Pick<SigningRequest, 'csr' | 'lifeSeconds'>,
     keptKey?: string,
   ): Promise<Issued> {
-    const { userId, commonName } = await fs.call(ownCertificate, { projectId })
+    const { userId, commonName, fullUntilSeconds } = await fs.call(ownCertificate, { projectId })
+    requireRoom(fullUntilSeconds, Date.now() / 1000)
     const uri = uriOf({ cluster: this.#signer.cluster, role: PERSON_ROLE, id: `${projectId}.${userId}` })
     const request = { ...asked, commonName, uri, publicKey: await publicKeyInRequest(asked.csr) }
     const chain = await this.authority.sign(request)
@@ -152,6 +188,11 @@ export class Certificates {
 }
 
 const purposeOf = (fingerprint: string): string => `key of certificate ${fingerprint}`
+
+/** When the caller's API key expires, in seconds since 1970. */
+function endOf({ credential: { kind, expiresSeconds } }: Caller): number {
+  return kind === 'key' && expiresSeconds !== 0 ? expiresSeconds : Number.POSITIVE_INFINITY
+}
 
 function renewalOf({ issuedSeconds, expiresSeconds }: PersonCertificate): number {
   return Math.floor(

@@ -3,18 +3,15 @@ import type { FileSystem } from '@hopbine/client/index.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { type Revoked, validFor } from '@hopbine/common/pki/authority.ts'
 import type { Signer } from '@hopbine/common/pki/signer.ts'
-import { revocationStamp, revokedCertificates } from '@hopbine/common/protocol/person-certificates.ts'
+import { revokedCertificates } from '@hopbine/common/protocol/person-certificates.ts'
 import type { CertificateAuthority, SigningRequest } from './certificate-authority.ts'
 
 const LIST_VALID_MS = 24 * 3600 * 1000
-/** Anybody may ask for the list, so it is signed anew only after a revocation, or after so long. */
-const LIST_KEPT_MS = 60_000
 
 export class ClusterAuthority implements CertificateAuthority {
   readonly isExternal = false
   readonly #signer: Signer
   readonly #operator: FileSystem
-  #list: { stamp: number; untilMs: number; pem: string } | undefined
 
   constructor(signer: Signer, operator: FileSystem) {
     this.#signer = signer
@@ -31,19 +28,16 @@ export class ClusterAuthority implements CertificateAuthority {
   }
 
   async revocationList(): Promise<string> {
-    const { stamp } = await this.#operator.call(revocationStamp, {})
-    if (this.#list?.stamp !== stamp || Date.now() > this.#list.untilMs) {
-      const pem = await this.#signer.revocationList(await Array.fromAsync(this.#revoked()), LIST_VALID_MS)
-      this.#list = { stamp, untilMs: Date.now() + LIST_KEPT_MS, pem }
-    }
-    return this.#list.pem
+    return this.#signer.revocationList(await Array.fromAsync(this.#revoked()), LIST_VALID_MS)
   }
 
   async *#revoked(): AsyncGenerator<Revoked> {
     for (let after = 0; ; ) {
       const { items, more } = await this.#operator.call(revokedCertificates, { after, max: 0 })
-      for (const { id, serial, revokedSeconds, isExternal } of items) {
-        if (!isExternal) yield { serialNumber: serial, date: new Date(revokedSeconds * 1000) }
+      for (const { id, serial, revokedSeconds, expiresSeconds, isExternal } of items) {
+        // Listed for one period beyond its end, as RFC 5280 section 3.3 asks.
+        const isListed = !isExternal && expiresSeconds * 1000 + LIST_VALID_MS > Date.now()
+        if (isListed) yield { serialNumber: serial, date: new Date(revokedSeconds * 1000) }
         after = id
       }
       if (!more) return

@@ -109,19 +109,20 @@ export function certificateRoutes(app: App): void {
   const { certificates, operator } = app.services
   app.get('/ca/root.pem', ROOT, (_request, reply) => reply.type(PEM).send(certificates.root))
   app.get('/ca/crl.pem', REVOCATIONS, async (_request, reply) => {
-    const list = await certificates.authority.revocationList()
+    const list = await certificates.revocationList()
     return reply.type(PEM).send(list)
   })
   app.get(PATH, LIST, async ({ fs, project, query }) =>
     pageBy('id', await fs.call(listCertificates, { projectId: project.id, ...boundsOf(query) })),
   )
-  app.post(PATH, ISSUE, async ({ fs, project, body }) => ({
-    ...(await certificates.issue(fs, project.id, derOf(body.csr), body.lifeSeconds)),
+  app.post(PATH, ISSUE, async request => ({
+    ...(await certificates.issue(request, derOf(request.body.csr), request.body.lifeSeconds)),
     ...(await operator.call(namenodeAddresses, {})),
-    project: project.name,
+    project: request.project.name,
   }))
-  app.post(`${PATH}/download`, DOWNLOAD, async ({ fs, project, body: { format } }) => {
-    const issued = await certificates.handOut(fs, project.id, format)
+  app.post(`${PATH}/download`, DOWNLOAD, async request => {
+    const { format } = request.body
+    const issued = await certificates.handOut(request, format)
     const files = Object.entries(await filesOf(format, issued)).map(([name, content]) => ({
       name,
       base64: Buffer.from(content).toString('base64'),

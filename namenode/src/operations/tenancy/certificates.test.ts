@@ -3,7 +3,6 @@ import * as rpc from '@hopbine/common/protocol/person-certificates.ts'
 import { deleteProject, removeMember } from '@hopbine/common/protocol/projects.ts'
 import t, { type Test } from 'tap'
 import { FIRST_PAGE, openProjectShard } from '../../testing/test-projects.ts'
-import { UNEXPIRED_CERTIFICATES_MAX } from './certificates.ts'
 
 const DAY_SECONDS = 24 * 3600
 
@@ -71,8 +70,9 @@ t.test('the end of a membership or a project revokes and asks for what is left t
 })
 
 t.test('a member has a bounded number of certificates, and old ones are forgotten', async t => {
-  const { shard, enter, seenBy } = open(t)
-  for (let at = 0; at < UNEXPIRED_CERTIFICATES_MAX; at++) enter('sam', `B${at}`)
+  const { shard, enter, seenBy, now } = open(t)
+  for (let at = 0; at < rpc.RECENT_CERTIFICATES_MAX; at++) enter('sam', `B${at}`, { expiresSeconds: now() })
+  shard.time.advance(60_000)
   t.throws(() => enter('sam', 'C1'), { code: 'NOT_PERMITTED' })
   shard.time.advance(9 * DAY_SECONDS * 1000)
   enter('sam', 'C1')

@@ -11,9 +11,8 @@ import { askForPush, revokeAll } from '../../tenancy/certificates.ts'
 import { pageOf } from '../../tenancy/pages.ts'
 import { plainRead, plainWrite } from '../operation.ts'
 
-/** Of one member. Revoked ones count, or the revocation list would have no bound. */
-export const UNEXPIRED_CERTIFICATES_MAX = 256
-const KEEP_EXPIRED_SECONDS = 7 * 24 * 3600
+const DAY_SECONDS = 24 * 3600
+const KEEP_EXPIRED_SECONDS = 7 * DAY_SECONDS
 /** Old rows that go with each new one. */
 const FORGOTTEN_MAX = 16
 
@@ -25,10 +24,7 @@ const enterCertificate = plainWrite(rpc.enterCertificate, (tx, context, request)
   if (certificates.bySerial.get(serial) ?? certificates.byFingerprint.get(fingerprint)) {
     throw new FsError('ALREADY_EXISTS', `certificate ${serial} was entered before`)
   }
-  if (certificates.unexpired.all(projectId, userId, seconds).length >= UNEXPIRED_CERTIFICATES_MAX) {
-    const what = `you have ${UNEXPIRED_CERTIFICATES_MAX} certificates for this project`
-    throw new FsError('NOT_PERMITTED', `${what}: use one of them, or wait until one has expired`)
-  }
+  rpc.requireRoom(fullUntil(tx, projectId, userId), seconds)
   certificates.forget.run(seconds - KEEP_EXPIRED_SECONDS, FORGOTTEN_MAX)
   // One that the platform keeps is audited when it is handed out; its renewals are nobody's doing.
   if (sealed === null) audit(tx, context, { projectId, action: 'issueCertificate', object: serial })
@@ -42,7 +38,12 @@ const ownCertificate = plainRead(rpc.ownCertificate, (tx, who, { projectId }) =>
   const userId = requireMember(tx, who, projectId)
   const row = tx.tenancy.certificates.kept.get(projectId, userId)
   const kept = row?.sealed ? { certificate: viewOf(row), sealed: row.sealed } : undefined
-  return { userId, commonName: namesOf(tx, { userId, projectId }).user, kept }
+  return {
+    userId,
+    commonName: namesOf(tx, { userId, projectId }).user,
+    kept,
+    fullUntilSeconds: fullUntil(tx, projectId, userId),
+  }
 })
 
 const listCertificates = plainRead(rpc.listCertificates, (tx, who, request) => {
@@ -113,6 +114,11 @@ function confinedTo(tx: Tx, who: Principal, projectId: number): number | undefin
   requireRole(tx, who, projectId, 'observer', 'admin')
   const role = roleIn(tx, who, projectId)
   return role === undefined || role === 'owner' ? undefined : requireAccount(tx, who).id
+}
+
+function fullUntil(tx: Tx, projectId: number, userId: number): number {
+  const expires = tx.tenancy.certificates.latestExpiry.get(projectId, userId, rpc.RECENT_CERTIFICATES_MAX - 1)
+  return expires === undefined ? 0 : expires + DAY_SECONDS
 }
 
 function viewOf(row: CertificateRow): rpc.PersonCertificate {

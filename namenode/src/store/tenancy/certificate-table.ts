@@ -19,7 +19,7 @@ CREATE TABLE IF NOT EXISTS certificate (
   reason TEXT NOT NULL,
   sealed TEXT                          -- key and chain, of the one per member that the platform keeps
 ) STRICT;
-CREATE INDEX IF NOT EXISTS certificate_by_member ON certificate (user_id, project_id);
+CREATE INDEX IF NOT EXISTS certificate_by_member ON certificate (user_id, project_id, expires);
 CREATE INDEX IF NOT EXISTS certificate_by_project ON certificate (project_id);
 CREATE INDEX IF NOT EXISTS certificate_by_expiry ON certificate (expires);
 CREATE INDEX IF NOT EXISTS certificate_revoked ON certificate (revoked_index) WHERE revoked_index > 0;
@@ -53,6 +53,11 @@ export function certificateTable(db: Db) {
     pageOfProject: where<[number, PageBounds]>(`project_id = ? AND ${PAGE}`),
     pageOfMember: where<[...MemberKey, PageBounds]>(`${OF_MEMBER} AND ${PAGE}`),
     pageOfRevoked: where<[PageBounds]>(`revoked_index > 0 AND ${PAGE}`),
+    latestExpiry: db
+      .prepare<[...MemberKey, skipped: number], number>(
+        `SELECT expires FROM certificate WHERE ${OF_MEMBER} ORDER BY expires DESC LIMIT 1 OFFSET ?`,
+      )
+      .pluck(),
     lastRevocation: db
       .prepare<[], number | null>('SELECT max(revoked_index) FROM certificate WHERE revoked_index > 0')
       .pluck(),
