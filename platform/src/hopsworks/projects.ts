@@ -3,6 +3,7 @@ import { getProjectQuota } from '@hopbine/common/protocol/ledger.ts'
 import * as rpc from '@hopbine/common/protocol/projects.ts'
 import { Type } from 'typebox'
 import { requireAdminScopeUnlessOwner } from '../plugins/policy.ts'
+import { FILE_SCOPES } from '../routes/certificates.ts'
 import { Description, InProject, Name } from '../schemas/basics.ts'
 import type { App } from '../services.ts'
 import { userOf } from './accounts.ts'
@@ -22,6 +23,7 @@ const CREATE = route('createProject', 'project', ['PROJECT'], {
 })
 const UPDATE = route('updateProject', 'project', ['PROJECT'], { body: Type.Object({ description }) })
 const DELETE = route('deleteProject', 'project', ['PROJECT', 'DATASET_DELETE'], {})
+const CREDENTIALS = route('getCredentials', 'certificate', FILE_SCOPES, {})
 const QUOTAS = route('getQuotas', 'project', ['PROJECT'], {})
 
 export function projectRoutes(app: App): void {
@@ -51,6 +53,10 @@ export function projectRoutes(app: App): void {
     await request.fs.call(rpc.deleteProject, { projectId: request.project.id })
     return { successMessage: 'The project is deleted.' }
   })
+  app.get(`${PROJECT}/credentials`, CREDENTIALS, async ({ fs, project }) => ({
+    fileExtension: 'jks',
+    ...(await app.services.certificates.javaCredentials(fs, project.id)),
+  }))
   app.get(`${PROJECT}/quotas`, QUOTAS, async ({ fs, project }) => {
     const { limits, used } = await fs.call(getProjectQuota, { projectId: project.id })
     return {

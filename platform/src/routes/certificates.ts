@@ -29,7 +29,7 @@ const PATH = '/projects/:project/certificates'
 const PEM = 'application/x-pem-file'
 const REQUEST_CHARACTERS_MAX = 8192
 /** A certificate can do all this, so a narrower key must not get one. */
-const FILE_SCOPES = ['DATASET_VIEW', 'DATASET_CREATE', 'DATASET_DELETE'] as const
+export const FILE_SCOPES = ['DATASET_VIEW', 'DATASET_CREATE', 'DATASET_DELETE'] as const
 
 const Certificate = Type.Object(
   {
