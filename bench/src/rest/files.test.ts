@@ -16,7 +16,6 @@ const MIB = 1024 * 1024
 const LARGE = patternAt(0, 3 * MIB + 17)
 const run = promisify(execFile)
 
-t.setTimeout(300_000)
 const platform = await bootPlatform({ logLevel: 'error' })
 t.teardown(() => platform.stop())
 const lab = await Workplace.open(platform, 'lab')
@@ -153,6 +152,15 @@ t.test('archives are read by tar and by Python, and unzip undoes zip', async t =
   for (const top of ['run', 'zip/run']) t.ok(LARGE.equals(await readFile(join(cwd, top, long))))
   t.equal(await readlink(join(cwd, 'run/link')), 'empty')
   t.ok((await stat(join(cwd, 'run/empty'))).mode & 0o100)
+})
+
+t.test('odd names and times break neither archives nor listings', async t => {
+  const path = String.raw`Logs/odd/..\..\evil`
+  await lab.write({ [path]: '' })
+  await lab.fs.setTimes(lab.at(path), { mtime: { seconds: 2 ** 50, nanos: 0 } })
+  t.ok((await lab.download('/files/archive?path=Logs/odd')).includes('odd/.._.._evil'))
+  t.equal(await api.status('GET', '/files/archive?path=Logs/odd&format=tar'), 200)
+  t.equal(await lab.hopsworks.status('GET', '/dataset/Logs/odd?action=listing'), 200)
 })
 
 t.test('what is deleted waits in the trash until it is restored, purged or too old', async t => {

@@ -7,7 +7,6 @@ import { bootPlatform } from '../cluster/platform.ts'
 import { RestClient } from '../cluster/rest-client.ts'
 import { Workplace } from './workplace.ts'
 
-t.setTimeout(300_000)
 const platform = await bootPlatform()
 t.teardown(() => platform.stop())
 const lab = await Workplace.open(platform, 'lab')

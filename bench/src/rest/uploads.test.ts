@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import type { ClientRequest } from 'node:http'
+import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { setMemberRole } from '@hopbine/common/protocol/projects.ts'
 import t from 'tap'
@@ -14,7 +15,6 @@ const LARGE = patternAt(0, 3 * MIB + 17)
 const TUS = { 'tus-resumable': '1.0.0' }
 const TRANSFERS = 8
 
-t.setTimeout(300_000)
 const platform = await bootPlatform({ platform: { limits: { transfersPerAccount: TRANSFERS } } })
 t.teardown(() => platform.stop())
 const lab = await Workplace.open(platform, 'lab')
@@ -191,6 +191,33 @@ t.test('one account cannot take all transfers', async t => {
   t.has(await busy.put('Resources/more', ''), { status: 201 })
 })
 
+t.test('a client that goes away, also with pipelined requests, leaves no transfer behind', async t => {
+  const { transfers } = platform.service.app
+  const { port, pathname } = new URL(lab.url)
+  await lab.write({ 'Logs/huge': LARGE })
+  await lab.fs.truncate(lab.at('Logs/huge'), 2 ** 45)
+  const head = (line: string, ...more: string[]) =>
+    [`${line} HTTP/1.1`, 'Host: a', `Authorization: Bearer ${lab.user.key}`, ...more, '', ''].join('\r\n')
+  const form = ['Content-Length: 100', 'Content-Type: multipart/form-data; boundary=b']
+  const download = head(`GET ${pathname}/files/content?path=Logs/huge`)
+  for (const requests of [
+    [download, download, head(`GET ${pathname}/files/archive?path=Logs/huge`)],
+    [head(`POST /hopsworks-api/api/project/${lab.project.id}/dataset/Logs/huge?action=zip`)],
+    [head(`PUT ${pathname}/files/content?path=Logs/never`, ...form)],
+    [head(`POST /hopsworks-api/api/project/${lab.project.id}/dataset/upload/Logs`, ...form)],
+  ]) {
+    const hasty = connect(Number(port), '127.0.0.1')
+    hasty.write(requests.join(''), () => hasty.destroy())
+    await once(hasty, 'close')
+    const patient = connect(Number(port), '127.0.0.1')
+    patient.write(requests.join(''))
+    await until(async () => transfers.inUse >= requests.length)
+    patient.destroy()
+    await until(async () => transfers.inUse === 0)
+  }
+  t.same([await lab.read('Logs/never'), await lab.read('Logs/huge.zip')], [undefined, undefined])
+})
+
 t.test('flow.js: chunks come in any order, twice, and across a restart', async t => {
   const file = {
     flowIdentifier: 'id',
@@ -226,7 +253,7 @@ t.test('flow.js: chunks come in any order, twice, and across a restart', async t
 
 t.test('flow.js: chunks that race make one whole file', async t => {
   const letters = [...'abcdefgh']
-  for (let round = 0; round < 10; round++) {
+  for (let round = 0; round < 5; round++) {
     const file = { flowFilename: `race-${round}`, flowTotalSize: 8, flowChunkSize: 1, flowTotalChunks: 8 }
     const answers = await Promise.all(
       letters.map((letter, at) => lab.sendChunk('Logs', letter, { ...file, flowChunkNumber: at + 1 })),

@@ -1,5 +1,6 @@
 /** `hopbine platform`: one REST service in the foreground. `hopbine up` starts it like this. */
 import { existsSync, readFileSync } from 'node:fs'
+import { setFlagsFromString } from 'node:v8'
 import type { ConnectOptions } from '@hopbine/client/index.ts'
 import { UsageError } from '../exit.ts'
 import { type HomeLayout, homeOf, layoutOf } from '../home/layout.ts'
@@ -9,6 +10,12 @@ import { defineCommand } from '../options/command.ts'
 import { homeOption, logFormatOption, logLevelOption } from '../options/common.ts'
 import { platformOptions, platformSettings } from '../options/platform.ts'
 import { runRole } from '../up/role.ts'
+
+/**
+ * Node reads request bodies into fresh buffers, which V8 collects only once they add up to twice this: by
+ * default 64 MB. It is set after the modules are loaded, since a changed flag voids their compile cache.
+ */
+const EARLY_COLLECTION = '--scavenger-max-new-space-capacity-mb=2'
 
 export const command = defineCommand({
   name: 'platform',
@@ -64,6 +71,7 @@ export const command = defineCommand({
           logLevel,
           logFormat,
         })
+        setFlagsFromString(EARLY_COLLECTION)
         const plain = platform.httpUrl === undefined ? undefined : portOf(platform.httpUrl)
         return {
           host,

@@ -1,4 +1,5 @@
 /** The ways to make one path from another. Each is whole or not at all, and ends before it is answered. */
+import { finished } from 'node:stream'
 import type { FileStatus, FileSystem } from '@hopbine/client/index.ts'
 import type { Scope } from '@hopbine/common/protocol/credentials.ts'
 import type { FastifyRequest } from 'fastify'
@@ -6,7 +7,7 @@ import { copy } from './copy.ts'
 import { asTransfer, auditRead } from './exchange.ts'
 import type { DatasetLocation } from './location.ts'
 import { pack } from './pack.ts'
-import { type Destination, publish, putFile } from './staging.ts'
+import { type Destination, publish, putFile, requireRight } from './staging.ts'
 import { unzip } from './unzip.ts'
 
 export interface Derivation {
@@ -33,9 +34,13 @@ function reading(
   return {
     scopes: ['DATASET_VIEW', 'DATASET_CREATE'],
     async run(request, from, to) {
-      const status = await asTransfer(request, () => make(request.fs, from, to))
+      const { fs, socket } = request
+      await requireRight(fs, from.dataset, 'read')
+      // Ahead of the work: what is staged can be read even if it is never published.
       await auditRead(request, action, from, `to ${to.location.absolute}`)
-      return status
+      const gone = new AbortController()
+      const forget = finished(socket, () => gone.abort())
+      return asTransfer(request, () => make(fs, from, { ...to, signal: gone.signal })).finally(forget)
     },
   }
 }

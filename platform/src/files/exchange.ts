@@ -10,6 +10,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import { parse as parseRange } from 'range-parser'
 import { requireScopes } from '../plugins/policy.ts'
 import type { App } from '../services.ts'
+import { dateOf } from './dates.ts'
 import { belowDataset, type DatasetLocation, inDataset, type Location, locate } from './location.ts'
 import type { Destination } from './staging.ts'
 import { type Source, sinkOf, sourceOfFile } from './transfer.ts'
@@ -106,7 +107,7 @@ export async function sendFile(
   reply.headers({
     etag,
     'accept-ranges': 'bytes',
-    'last-modified': new Date(file.status.mtimeMs).toUTCString(),
+    'last-modified': dateOf(file.status.mtime.seconds).toUTCString(),
   })
   if (known === '*' || known?.includes(etag)) return reply.code(304).send()
   const asked = range?.startsWith('bytes=') && ifRange === etag ? parseRange(size, range) : undefined
@@ -129,7 +130,7 @@ export async function sendFile(
  */
 export async function sendAttachment(reply: FastifyReply, name: string, source: Source): Promise<void> {
   const { raw } = reply
-  const write = sinkOf(raw)
+  const write = sinkOf(raw, reply.request.socket)
   const begin = () => {
     if (raw.headersSent) return
     reply.header('content-disposition', contentDisposition(name)).hijack()

@@ -4,6 +4,7 @@
 import { baseName } from '@hopbine/client/fs/paths.ts'
 import { type FileStatus, type FileSystem, FsError } from '@hopbine/client/index.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
+import { dateOf } from './dates.ts'
 import type { DatasetLocation } from './location.ts'
 import { statusOf, walk } from './lookup.ts'
 import { requireRight } from './staging.ts'
@@ -17,7 +18,7 @@ export const UNIX_KIND = { mask: 0o170000, file: 0o100000, directory: 0o040000, 
 const TAR_TYPES = { file: 'File', directory: 'Directory', symlink: 'SymbolicLink' } as const
 
 interface Member {
-  /** Ends with `/` for a directory. */
+  /** Ends with `/` for a directory. Has no backslash, with which it could lead anywhere on Windows. */
   readonly name: string
   readonly kind: keyof typeof TAR_TYPES
   readonly mode: number
@@ -48,7 +49,7 @@ async function* membersOf(fs: FileSystem, top: DatasetLocation): AsyncGenerator<
   for await (const { suffix, status } of walk(fs, top)) {
     const kind = status.kindName
     if (kind !== 'file' && kind !== 'directory' && kind !== 'symlink') continue
-    const name = `${baseName(top.absolute)}${suffix}${kind === 'directory' ? '/' : ''}`
+    const name = `${baseName(top.absolute)}${suffix}${kind === 'directory' ? '/' : ''}`.replaceAll('\\', '_')
     // Of the permission bits in a dataset only this means anything elsewhere.
     const isExecutable = kind !== 'file' || (status.mode & 0o100) !== 0
     yield { name, kind, status, mode: isExecutable ? 0o755 : 0o644 }
@@ -61,7 +62,7 @@ async function writeTar(fs: FileSystem, members: AsyncIterable<Member>, sink: Si
     const file = kind === 'file' ? await fs.openFile(inodePath(status.id)) : undefined
     const size = file?.size ?? 0
     const link = kind === 'symlink' ? { linkpath: status.target } : {}
-    const fields = { path: name, size, mtime: new Date(status.mtimeMs), ...link }
+    const fields = { path: name, size, mtime: dateOf(status.mtime.seconds), ...link }
     const block = Buffer.alloc(TAR_BLOCK_BYTES)
     const needsPax = new Header({ ...fields, mode, uid: 0, gid: 0, type: TAR_TYPES[kind] }).encode(block)
     if (needsPax) await sink(new Pax(fields).encode())
@@ -78,7 +79,7 @@ async function writeZip(fs: FileSystem, members: AsyncIterable<Member>, sink: Si
   let count = 0
   for await (const { name, kind, mode, status } of members) {
     requireZipEntries(++count)
-    const options = { lastModDate: new Date(status.mtimeMs), unixMode: UNIX_KIND[kind] | mode }
+    const options = { lastModDate: dateOf(status.mtime.seconds), unixMode: UNIX_KIND[kind] | mode }
     if (kind === 'directory') await zip.add(name, undefined, { ...options, directory: true })
     else if (kind === 'symlink') await zip.add(name, textReader(status.target), options)
     else await zip.add(name, new FileReader(await fs.openFile(inodePath(status.id))), options)

@@ -23,6 +23,8 @@ export interface Destination {
   readonly location: DatasetLocation
   /** Replace a file of that name; otherwise ALREADY_EXISTS. */
   readonly overwrite: boolean
+  /** Aborted when nobody waits for the result any more. */
+  readonly signal?: AbortSignal
 }
 
 /** Asks the namenode before work begins, so that a refusal comes first and costs nothing. */
@@ -37,15 +39,18 @@ export async function requireRight(fs: FileSystem, dataset: DatasetRoot, right: 
 export async function requireRoom(fs: FileSystem, dataset: DatasetRoot, bytes: number, names = 1) {
   // A project does not learn how much room another has.
   if (dataset.isShared) return
-  const { capacityBytes, usedBytes, namesFree } = await fs.getRoom(dataset.absolute)
-  const freeBytes = Math.max(capacityBytes - usedBytes, 0)
-  const refusal = (needed: string, left: number) =>
-    `this needs ${needed}, and ${dataset.name} has room for ${left}; empty the trash or ask for more quota`
-  // A namenode that has just started knows no capacity yet.
-  if (capacityBytes > 0 && bytes > freeBytes) {
-    throw new FsError('SPACE_QUOTA_EXCEEDED', refusal(`${bytes} bytes`, freeBytes))
+  const project = await fs.getContentSummary(parentPath(dataset.absolute))
+  for (const [code, unit, needed, quota, used] of [
+    ['SPACE_QUOTA_EXCEEDED', 'bytes', bytes, project.spaceQuota, project.diskBytes],
+    ['NAME_QUOTA_EXCEEDED', 'names', names, project.nameQuota, project.files + project.directories],
+  ] as const) {
+    const left = quota === undefined ? Number.POSITIVE_INFINITY : Math.max(quota - used, 0)
+    if (needed <= left) continue
+    throw new FsError(
+      code,
+      `this needs ${needed} ${unit} and ${left} are left; empty the trash or ask for more quota`,
+    )
   }
-  if (names > namesFree) throw new FsError('NAME_QUOTA_EXCEEDED', refusal(`${names} names`, namesFree))
 }
 
 export function folderPath(dataset: DatasetRoot, which: ServiceFolder): string {
@@ -119,7 +124,7 @@ export async function discardOnFailure<T>(fs: FileSystem, path: string, work: ()
 export function putFile(fs: FileSystem, destination: Destination, source: Source, bytes = 0) {
   return staged(fs, destination, async path => {
     await requireRoom(fs, destination.location.dataset, bytes)
-    await store(fs, path, source)
+    await store(fs, path, source, { signal: destination.signal })
   })
 }
 

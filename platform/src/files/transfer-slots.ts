@@ -16,12 +16,16 @@ export class TransferSlots {
     this.#limits = limits
   }
 
+  get inUse(): number {
+    return this.#running.size
+  }
+
   async run<T>(userId: number, work: () => Promise<T>): Promise<T> {
     const own = [...this.#running].filter(slot => slot.userId === userId).length
     if (own >= this.#limits.transfersPerAccount) {
       throw new FsError('RATE_LIMITED', `you have ${own} transfers in progress; wait for one to end`)
     }
-    if (this.#running.size >= this.#limits.transfers) throw new FsError('BUSY')
+    if (this.inUse >= this.#limits.transfers) throw new FsError('BUSY')
     const slot = { userId }
     this.#running.add(slot)
     try {

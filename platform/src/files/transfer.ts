@@ -4,7 +4,7 @@
  */
 import type { Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
-import { type FileHandle, type FileSystem, FsError } from '@hopbine/client/index.ts'
+import { type CallOptions, type FileHandle, type FileSystem, FsError } from '@hopbine/client/index.ts'
 import { INLINE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { BufferPool } from '@hopbine/common/wire/buffer-pool.ts'
 
@@ -13,6 +13,9 @@ const PIECE_BYTES = 1024 * 1024
 /** A transfer asks the namenode again after so many pieces, and so ends when its right does. */
 const PIECES_PER_CHECK = 16
 
+/** Written at a time. TLS gives 16 KiB at a time, and each write may become a packet to the datanode. */
+const GATHERED_BYTES = 512 * 1024
+
 const buffers = new BufferPool()
 
 /** Takes bytes; resolves when their memory may be used again. */
@@ -20,15 +23,18 @@ export type Sink = (bytes: Uint8Array) => Promise<void>
 /** Gives all its bytes to a sink. */
 export type Source = (sink: Sink) => Promise<void>
 
-/** CANCELLED once the stream has closed. */
-export function sinkOf(stream: Writable): Sink {
+/**
+ * CANCELLED once `connection` has closed, of which a response that is pipelined behind another hears nothing.
+ */
+export function sinkOf(stream: Writable, connection = stream): Sink {
   return bytes =>
     new Promise((resolve, reject) => {
       const fail = (cause?: unknown) =>
         reject(cause instanceof FsError ? cause : new FsError('CANCELLED', undefined, {}, { cause }))
-      stream.once('close', fail)
+      if (connection.destroyed) return fail(connection.errored)
+      connection.once('close', fail)
       stream.write(bytes, error => {
-        stream.off('close', fail)
+        connection.off('close', fail)
         if (error) fail(error)
         else resolve()
       })
@@ -79,7 +85,7 @@ export function ofLength(source: Source, bytes: number, what: string): Source {
   }
 }
 
-export interface StoreOptions {
+export interface StoreOptions extends CallOptions {
   /** Permission bits before the umask. */
   readonly mode?: number
   /** Even a small file goes into a block, as `splice` needs it. */
@@ -95,10 +101,29 @@ export async function store(
 ): Promise<number> {
   const file = await fs.create(path, { ...options, createParents: false })
   const fill = async () => {
-    await source(sinkOf(file))
+    await gathered(source)(sinkOf(file))
     if (inBlocks && file.bytesWritten <= INLINE_BYTES_MAX) await file.sync()
     file.end()
   }
   await Promise.all([finished(file), fill().catch(error => file.destroy(error))])
   return file.bytesWritten
+}
+
+/** The same bytes in fewer, larger pieces. */
+function gathered(source: Source): Source {
+  return async sink => {
+    const memory = buffers.take(GATHERED_BYTES)
+    let used = 0
+    await source(async bytes => {
+      for (let at = 0; at < bytes.length; ) {
+        const part = bytes.subarray(at, at + GATHERED_BYTES - used)
+        memory.set(part, used)
+        at += part.length
+        used = (used + part.length) % GATHERED_BYTES
+        if (used === 0) await sink(memory.subarray(0, GATHERED_BYTES))
+      }
+    })
+    await sink(memory.subarray(0, used))
+    buffers.give(memory)
+  }
 }

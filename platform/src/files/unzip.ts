@@ -48,7 +48,8 @@ export async function unzip(fs: FileSystem, from: DatasetLocation, to: Destinati
     const placeOf = (path: string) => top + path.slice(isWrapped ? own.length : 0)
     if (!isWrapped) await fs.mkdir(top)
     for (const path of directories) await fs.mkdir(placeOf(path))
-    for (const [path, { content, mode }] of files) await store(fs, placeOf(path), content, { mode })
+    for (const [path, { content, mode }] of files)
+      await store(fs, placeOf(path), content, { mode, signal: to.signal })
   })
 }
 

@@ -3,6 +3,7 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import { PROJECTS_PATH, SHARED_DATASETS } from '@hopbine/common/protocol/projects.ts'
 import type { FastifyRequest, FastifySchema } from 'fastify'
 import { Type } from 'typebox'
+import { dateOf } from '../files/dates.ts'
 import { type Location, locate } from '../files/location.ts'
 import { type Policy, policy } from '../plugins/policy.ts'
 
@@ -49,7 +50,7 @@ export function collection<T>(items: readonly T[], count = items.length) {
 }
 
 export function timeOf(seconds: number): string {
-  return new Date(seconds * 1000).toISOString()
+  return dateOf(seconds).toISOString()
 }
 
 /** All pages of a list of the namenode that is in order of the field `key`. */

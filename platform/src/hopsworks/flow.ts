@@ -30,6 +30,8 @@ export function flowRoutes(app: App): void {
   })
   app.post(`${DATASET}/upload/*`, UPLOAD, request =>
     asTransfer(request, async () => {
+      // The parser would wait for ever for a request that ended while it was being admitted.
+      if (request.raw.destroyed) refuseForm()
       const form = (await request.file().catch(refuseForm)) ?? refuseForm()
       const chunk = chunkOf(request, fieldsOf(form), request.params['*'])
       await putChunk(uploaderOf(request), chunk, sourceOfChunks(chunksOf(form.file)))
