@@ -145,6 +145,22 @@ export const SOAK_RUNS: readonly SoakRun[] = [
     ],
   },
   {
+    name: 'transfer',
+    workload: 'transfer',
+    args: ['--mebibytes', '10240'],
+    tenth: ['--mebibytes', '1024'],
+    bars: [
+      {
+        name: 'REST in flat memory',
+        metric: 'serviceRssPeakBytes',
+        atMost: 200 * MILLION,
+        unit: 'MB',
+        scale: MILLION,
+        always: true,
+      },
+    ],
+  },
+  {
     name: 'overwrite',
     workload: 'overwrite',
     args: ['--runs', '3'],

@@ -8,6 +8,7 @@ export const WORKLOADS: Readonly<Record<string, Load>> = {
   mdtest: () => import('./mdtest.ts'),
   smallfiles: () => import('./smallfiles.ts'),
   throughput: () => import('./throughput.ts'),
+  transfer: () => import('./transfer.ts'),
   overwrite: () => import('./overwrite.ts'),
   treecost: () => import('./treecost.ts'),
   sharecost: () => import('./sharecost.ts'),
