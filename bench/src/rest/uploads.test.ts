@@ -195,6 +195,7 @@ t.test('a client that goes away, also with pipelined requests, leaves no transfe
   const { transfers } = platform.service.app
   const { port, pathname } = new URL(lab.url)
   await lab.write({ 'Logs/huge': LARGE })
+  await lab.limit({ bytes: -1 })
   await lab.fs.truncate(lab.at('Logs/huge'), 2 ** 45)
   const head = (line: string, ...more: string[]) =>
     [`${line} HTTP/1.1`, 'Host: a', `Authorization: Bearer ${lab.user.key}`, ...more, '', ''].join('\r\n')

@@ -88,7 +88,8 @@ export class Workplace {
     return request(this.url + path, {
       method,
       agent: false,
-      headers: { authorization: `Bearer ${this.user.key}`, ...headers },
+      // A connection that is closed over an unread body may lose the answer.
+      headers: { authorization: `Bearer ${this.user.key}`, connection: 'keep-alive', ...headers },
     })
   }
 
