@@ -53,9 +53,9 @@ export function projectRoutes(app: App): void {
     await request.fs.call(rpc.deleteProject, { projectId: request.project.id })
     return { successMessage: 'The project is deleted.' }
   })
-  app.get(`${PROJECT}/credentials`, CREDENTIALS, async ({ fs, project }) => ({
+  app.get(`${PROJECT}/credentials`, CREDENTIALS, async request => ({
     fileExtension: 'jks',
-    ...(await app.services.certificates.javaCredentials(fs, project.id)),
+    ...(await app.services.certificates.javaCredentials(request)),
   }))
   app.get(`${PROJECT}/quotas`, QUOTAS, async ({ fs, project }) => {
     const { limits, used } = await fs.call(getProjectQuota, { projectId: project.id })
