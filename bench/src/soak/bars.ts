@@ -175,6 +175,17 @@ export const SOAK_RUNS: readonly SoakRun[] = [
     ],
   },
   {
+    name: 'rest',
+    workload: 'rest',
+    args: [],
+    tenth: ['--requests', '4000', '--mixed', '200'],
+    bars: [
+      { name: 'authenticated stat', metric: 'statsPerSecond', atLeast: 2000, unit: 'ops/s' },
+      { name: 'authenticated stat', metric: 'serviceCpuMicrosPerStat', atMost: 500, unit: 'us/op' },
+      { name: 'mix at 100 a second, p99', metric: 'mixedP99Millis', atMost: 50, unit: 'ms' },
+    ],
+  },
+  {
     name: 'restart',
     workload: 'restart',
     args: ['--sizes', `10000,100000,${MILLION}`, '--clients', '2', '--runs', '3'],

@@ -13,6 +13,7 @@ export const WORKLOADS: Readonly<Record<string, Load>> = {
   treecost: () => import('./treecost.ts'),
   sharecost: () => import('./sharecost.ts'),
   projects: () => import('./projects.ts'),
+  rest: () => import('./rest.ts'),
   restart: () => import('./restart.ts'),
   failover: () => import('./failover.ts'),
   rolling: () => import('./rolling.ts'),

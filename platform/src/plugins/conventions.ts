@@ -1,5 +1,6 @@
 /** What holds for every request and answer, whichever route it is. */
 import { FsError } from '@hopbine/common/base/errors.ts'
+import type { FastifyRequest } from 'fastify'
 import { API_PREFIX, type App } from '../services.ts'
 import { sendFailure } from './errors.ts'
 
@@ -18,17 +19,14 @@ export function conventions(app: App): void {
     reply.headers(HEADERS).header('x-request-id', request.id)
     const { schema, config } = request.routeOptions
     const isReadWhole = schema?.body !== undefined && request.mediaType === 'application/json'
-    if (isReadWhole || request.is404 || config.policy?.needs === 'nothing') {
-      const timer = setTimeout(
-        () => request.raw.complete || request.raw.destroy(),
-        app.services.limits.arrivalMs,
-      )
-      request.raw.once('close', () => clearTimeout(timer))
-      timer.unref()
-    }
+    if (isReadWhole || request.is404 || config.policy?.needs === 'nothing') hurry(request)
     // The lowest status that a route declares is its answer, unless it says otherwise.
     const status = Number(Object.keys(schema?.response ?? {})[0])
     if (status < 300) reply.code(status)
+    done()
+  })
+  app.addHook('onResponse', (request, _reply, done) => {
+    hurry(request)
     done()
   })
   app.setNotFoundHandler(async ({ url, method: asked }, reply) => {
@@ -39,4 +37,13 @@ export function conventions(app: App): void {
     reply.header('allow', allowed.join(', '))
     throw Object.assign(new Error(`this address takes ${allowed.join(', ')}`), { statusCode: 405 })
   })
+}
+
+/**
+ * Only an upload that was admitted may take its time: any other body arrives soon, or its connection ends.
+ */
+function hurry({ raw, server }: FastifyRequest): void {
+  if (raw.complete) return
+  const timer = setTimeout(() => raw.complete || raw.destroy(), server.services.limits.arrivalMs).unref()
+  raw.once('close', () => clearTimeout(timer))
 }

@@ -46,7 +46,7 @@ export function openapi(app: App): void {
   app.register(page)
 }
 
-export function needsText(needs: Policy['needs']): string {
+function needsText(needs: Policy['needs']): string {
   if (needs === 'nothing') return 'no credential'
   if (needs === 'session') return 'a session'
   return needs.length === 0 ? 'any credential' : needs.join(', ')
@@ -62,6 +62,8 @@ const describe: SwaggerTransform = ({ schema = {}, url, route }) => {
     schema: {
       operationId: action,
       tags: [object],
+      // A body that is streamed has a media type, and no schema to be checked against.
+      ...(schema.consumes && { body: { type: 'string', format: 'binary' } }),
       ...schema,
       ...(schema.consumes && { body: { type: 'string', format: 'binary' } }),
       description: `${schema.description ?? ''} Needs ${needsText(needs)}.`.trim(),
