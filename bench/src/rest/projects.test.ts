@@ -1,10 +1,12 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { present } from '@hopbine/common/base/assert.ts'
 import { type AuditRecord, auditHash, auditHead, recordAudit } from '@hopbine/common/protocol/audit.ts'
 import { PAGE_ITEMS_MAX } from '@hopbine/common/protocol/projects.ts'
 import t from 'tap'
 import { bootPlatform } from '../cluster/platform.ts'
 
-const platform = await bootPlatform({ datanodes: 0, platform: { limits: { streamsPerAccount: 1 } } })
+const platform = await bootPlatform({ datanodes: 0, platform: { limits: { streamsPerAccount: 2 } } })
 t.teardown(() => platform.stop())
 // No kept connections, which the restart below would break.
 const apiOf = async (name: string, isAdmin = false) =>
@@ -125,7 +127,6 @@ async function follow(name: string, headers = {}) {
 
 t.test('activities stream as they happen, until the membership or the key ends', async t => {
   const [olga, otto] = [await follow('olga'), await follow('otto', { 'last-event-id': '0' })]
-  t.equal(await olga.api.status('GET', `${LAB}/activities/stream`), 429)
   await ada.ok('POST', `${LAB}/datasets`, { name: 'news' })
   t.match(await olga.until('news'), /^id: \d+\ndata: .*"createDataset".*news/m)
   t.notMatch(await olga.until('news'), 'createProject')
@@ -134,6 +135,22 @@ t.test('activities stream as they happen, until the membership or the key ends',
   await otto.api.ok('DELETE', '/keys/first')
   await ada.ok('POST', `${LAB}/datasets`, { name: 'later' })
   for (const { until } of [olga, otto]) t.match(await until('later'), /event: refused\n.*\n\n$/)
+})
+
+t.test('streams are bounded, and those of a client that has left count no more', async t => {
+  const { key, api } = await platform.addUser('pia')
+  await api.ok('POST', '/projects', { name: 'pond' })
+  const asked = `GET /api/v1/projects/pond/activities/stream HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${key}\r\n\r\n`
+  using sockets = new DisposableStack()
+  const open = async (times = 1) => {
+    const socket = sockets.adopt(connect(Number(new URL(platform.httpUrl).port), '127.0.0.1'), own => own.destroy())
+    socket.write(asked.repeat(times))
+    return { socket, status: String(await once(socket, 'data')).split(' ')[1] }
+  }
+  const pipelined = await open(2)
+  pipelined.socket.destroy()
+  for (let admitted = 0; admitted < 2; ) if ((await open()).status === '200') admitted += 1
+  t.equal((await open()).status, '429')
 })
 
 t.test('the export is the whole chain, over more than a page', async t => {

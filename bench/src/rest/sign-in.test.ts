@@ -1,10 +1,12 @@
 import type { AuditRecord } from '@hopbine/common/protocol/audit.ts'
 import { SIGN_IN_ATTEMPTS_MAX } from '@hopbine/common/protocol/credentials.ts'
+import { issueLink } from '@hopbine/platform/accounts/links.ts'
+import { takePlace } from '@hopbine/platform/accounts/passwords.ts'
 import t from 'tap'
 import { bootPlatform } from '../cluster/platform.ts'
 import { codeAt } from './one-time-code.ts'
 
-const platform = await bootPlatform({ datanodes: 0 })
+const platform = await bootPlatform({ datanodes: 0, logLevel: 'fatal' })
 t.teardown(() => platform.stop())
 const { api } = platform
 const admin = (await platform.addUser('root', { isAdmin: true })).api
@@ -13,8 +15,7 @@ const password = 'correct horse battery'
 const attempt = (user: string, more = {}) =>
   api.send<{ token: string; message: string }>('POST', '/auth/login', { user, password, ...more })
 const sessionOf = async (user: string) => api.bearing((await attempt(user)).body.token)
-const linkFor = async (user: string) =>
-  new URL((await admin.ok<{ link: string }>('POST', `/users/${user}/link`)).link).hash.slice(1)
+const linkFor = async (user: string) => new URL((await issueLink(platform.operator, platform.url, user)).link).hash.slice(1)
 
 t.test('a link sets a password once, ends the keys, and is no credential itself', async t => {
   const ada = await platform.addUser('ada')
@@ -28,6 +29,14 @@ t.test('a link sets a password once, ends the keys, and is no credential itself'
   t.same((await Promise.all([redeem({}), redeem({})])).sort(), [200, 401])
   t.equal(await ada.api.status('GET', '/auth/session'), 401)
   t.has(await attempt('ADA@example.org'), { status: 200, body: { account: { name: 'ada' } } })
+  t.equal(await admin.status('POST', '/users/ada/link'), 403, 'no administrator takes over an account in use')
+})
+
+t.test('being turned away by a crowd locks nobody out', async t => {
+  using crowd = new DisposableStack()
+  t.throws(() => Array.from({ length: 1000 }, () => crowd.use(takePlace())), { code: 'BUSY' })
+  for (let at = 0; at < SIGN_IN_ATTEMPTS_MAX; at++) t.equal((await attempt('ada')).status, 503)
+  t.has(await admin.ok('GET', '/users/ada'), { lockedUntilSeconds: 0 })
 })
 
 t.test('brute force: guesses made side by side lock the account, and the answer tells nothing', async t => {

@@ -103,7 +103,10 @@ export const revokeCredential = method(
   nothing,
 )
 
-/** For administrators: a link with which to set the password. It replaces the one before. */
+/**
+ * A link with which to set the password; it replaces the one before. For administrators, but once the account
+ * can sign in only for operators.
+ */
 export const createLink = method(516, 'createLink', 'write', 2, record({ user: text, token }), nothing)
 /** Sets the caller's password and ends all their credentials, this link too. The second factor stays. */
 export const redeemLink = method(

@@ -23,12 +23,24 @@ export async function hashPassword(password: string): Promise<string> {
       `a password has ${PASSWORD_CHARACTERS_MIN} to ${PASSWORD_CHARACTERS_MAX} characters`,
     )
   }
-  return hashLike(freshSettings(), password)
+  using _place = takePlace()
+  return await hashLike(freshSettings(), password)
 }
 
 /** Without a hash it is false, and takes as long: the time does not tell which accounts exist. */
 export async function isPassword(password: string, known = freshSettings()): Promise<boolean> {
   return isSameSecret(await hashLike(known, password), known)
+}
+
+/** A place in the queue for hashing, or BUSY. Whoever calls `isPassword` holds one. */
+export function takePlace(): Disposable {
+  if (waiting >= WAITING_MAX) throw new FsError('BUSY', 'too many people are signing in: try again shortly')
+  waiting += 1
+  return {
+    [Symbol.dispose]() {
+      waiting -= 1
+    },
+  }
 }
 
 function freshSettings(): string {
@@ -38,7 +50,6 @@ function freshSettings(): string {
 async function hashLike(model: string, password: string): Promise<string> {
   const [settings, logCost, r, p, salt] = PHC.exec(model) ?? []
   if (salt === undefined) throw new FsError('CORRUPT', 'the stored password is of an unknown kind')
-  if (waiting >= WAITING_MAX) throw new FsError('BUSY', 'too many people are signing in: try again shortly')
   const cost = { N: 2 ** Number(logCost), r: Number(r), p: Number(p) }
   const derive = () =>
     new Promise<Buffer>((resolve, reject) => {
@@ -48,12 +59,7 @@ async function hashLike(model: string, password: string): Promise<string> {
     })
   const mine = turn.then(derive, derive)
   turn = mine
-  waiting += 1
-  try {
-    return `${settings}${unpadded(await mine)}`
-  } finally {
-    waiting -= 1
-  }
+  return `${settings}${unpadded(await mine)}`
 }
 
 function unpadded(bytes: Buffer): string {

@@ -5,7 +5,7 @@ import { recordAudit } from '@hopbine/common/protocol/audit.ts'
 import * as rpc from '@hopbine/common/protocol/credentials.ts'
 import type { Services } from '../services.ts'
 import { speakFor } from './caller.ts'
-import { isPassword } from './passwords.ts'
+import { isPassword, takePlace } from './passwords.ts'
 import { drawToken, nowSeconds } from './tokens.ts'
 import { stepOfCode, totpPurpose } from './totp.ts'
 
@@ -45,6 +45,8 @@ export async function checkProof(
   { user, password, code = '' }: Proof,
   session?: rpc.StoredToken,
 ): Promise<Account> {
+  // First, so that being turned away by a crowd is not counted as an attempt.
+  using _place = takePlace()
   const { found } = await operator.call(rpc.beginSignIn, { user })
   const isRight = await isPassword(password, found?.passwordHash)
   if (found === undefined) throw new FsError('UNAUTHENTICATED', REFUSED)

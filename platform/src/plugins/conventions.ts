@@ -1,6 +1,6 @@
 /** What holds for every request and answer, whichever route it is. */
 import { FsError } from '@hopbine/common/base/errors.ts'
-import type { FastifyRequest } from 'fastify'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { API_PREFIX, type App } from '../services.ts'
 import { sendFailure } from './errors.ts'
 
@@ -23,20 +23,23 @@ export function conventions(app: App): void {
     // The lowest status that a route declares is its answer, unless it says otherwise.
     const status = Number(Object.keys(schema?.response ?? {})[0])
     if (status < 300) reply.code(status)
-    done()
+    done(request.is404 ? wrongMethod(request, reply) : undefined)
   })
   app.addHook('onResponse', (request, _reply, done) => {
     hurry(request)
     done()
   })
-  app.setNotFoundHandler(async ({ url, method: asked }, reply) => {
-    const allowed = METHODS.filter(method => app.findRoute({ method, url }) !== null)
-    if (allowed.length === 0 || allowed.some(method => method === asked)) {
-      throw new FsError('NOT_FOUND', `there is no such route: see ${API_PREFIX}/docs`)
-    }
-    reply.header('allow', allowed.join(', '))
-    throw Object.assign(new Error(`this address takes ${allowed.join(', ')}`), { statusCode: 405 })
+  app.setNotFoundHandler(async () => {
+    throw new FsError('NOT_FOUND', `there is no such route: see ${API_PREFIX}/docs`)
   })
+}
+
+/** 405 for an address of the native API that takes only other methods. */
+function wrongMethod({ url, server }: FastifyRequest, reply: FastifyReply): Error | undefined {
+  const allowed = METHODS.filter(method => server.findRoute({ method, url }) !== null).join(', ')
+  if (allowed === '' || !url.startsWith(API_PREFIX)) return undefined
+  reply.header('allow', allowed)
+  return Object.assign(new Error(`this address takes ${allowed}`), { statusCode: 405 })
 }
 
 /**

@@ -76,6 +76,8 @@ export function enforcePolicies(app: App): void {
     })
     request.admitted = { caller, fs: caller.fs }
     await countRequest(caller.account.id)
+    // Such routes ask for the password again, which costs as much as signing in.
+    if (needs === 'session') await countAttempt(`account ${caller.account.id}`)
     await enterProject(request)
     await requireNeeds(request, caller)
   })

@@ -60,14 +60,17 @@ export function activityRoutes(app: App): void {
       throw new FsError('RATE_LIMITED', `you have ${open} streams open: close one`)
     streamsOf.set(id, open + 1)
     const gone = new AbortController()
-    finished(reply.raw, () => {
+    // The socket, since an answer that waits behind another never hears that its client has left.
+    reply.header('connection', 'close')
+    finished(request.socket, () => {
       streamsOf.set(id, (streamsOf.get(id) ?? 1) - 1)
       gone.abort()
     })
     reply.type('text/event-stream')
-    return Readable.from(events(request, bell, after, AbortSignal.any([gone.signal, stopping])), {
-      highWaterMark: 1,
-    })
+    const stream = events(request, bell, after, AbortSignal.any([gone.signal, stopping]))
+    const body = Readable.from(stream, { highWaterMark: 1 })
+    addAbortListener(gone.signal, () => body.destroy())
+    return body
   })
 }
 

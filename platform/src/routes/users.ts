@@ -55,7 +55,7 @@ const LINK = {
   // A password opens everything, so a key that leads to one must have every scope.
   config: policy('createLink', 'account', SCOPES),
   schema: {
-    summary: 'For administrators: a link with which its holder sets the password, once, within a day',
+    summary: 'For administrators: a link with which a newcomer sets a password, once, within a day',
     params,
     response: { 201: Type.Object({ link: Type.String(), expiresSeconds: Seconds }) },
   },

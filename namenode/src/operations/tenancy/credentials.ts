@@ -9,7 +9,6 @@ import {
   addCredential,
   changeLogin,
   endCredentials,
-  loginOf,
   requireHolder,
   UNLOCKED,
 } from '../../tenancy/accounts.ts'
@@ -94,13 +93,12 @@ const revokeCredential = plainWrite(
 
 const createLink = plainWrite(rpc.createLink, (tx, context, { user, token }) => {
   requireAdmin(tx, context, user)
-  const { id: userId, name, keeper, state } = findAccount(tx, user)
+  const { id: userId, name, keeper, state, canSignIn } = findAccount(tx, user)
   if (keeper !== '')
     throw new FsError('NOT_PERMITTED', `${name} is a service account: ${keeper} makes its keys`)
   if (state !== 'active') throw new FsError('NOT_PERMITTED', `${name} is ${state}: make it active first`)
-  // A password would get around whatever the provider asks for.
-  if (loginOf(tx, userId).subject !== null)
-    requireOperator(context, `a password for ${name}, who uses OpenID`)
+  // An administrator who could set the password of an account in use could read its data.
+  if (canSignIn) requireOperator(context, `a new password for ${name} (hopbine admin link)`)
   addCredential(tx, context, { ...token, userId, kind: 'link' })
   endCredentials(tx, userId, ['link'], token.prefix)
   audit(tx, context, { action: 'createLink', object: name })
