@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { SCOPES } from '@hopbine/common/protocol/credentials.ts'
+import { getProject } from '@hopbine/common/protocol/projects.ts'
+import { oneOf } from '@hopbine/common/wire/codec.ts'
 import { buildApp } from '@hopbine/platform/app.ts'
 import { LIMITS, type PlatformConfig } from '@hopbine/platform/config.ts'
 import { startPlatform } from '@hopbine/platform/platform.ts'
@@ -193,6 +195,19 @@ t.test('rate limits hold by account and by address, whatever a client says its a
     trustedProxies: ['127.0.0.1'],
   })
   t.same(await thrice(behindProxy.api), [401, 401, 401])
+})
+
+t.test('a call that cannot be encoded or decoded fails alone on the connection that all share', async t => {
+  const { operator } = services
+  const outcomes = await Promise.allSettled([
+    operator.call(getProject, { name: 'x'.repeat(70_000) }),
+    operator.call({ ...getProject, response: oneOf(['something else']) }, { name: 'lab' }),
+    operator.call(getProject, { name: 'lab' }),
+  ])
+  t.same(
+    outcomes.map(({ status }) => status),
+    ['rejected', 'rejected', 'fulfilled'],
+  )
 })
 
 t.test('a defect tells the client nothing but the id of its request', async t => {

@@ -215,7 +215,12 @@ export class Connection {
     writer.u16(options.shard ?? 0)
     writer.f64(options.sequence ?? 0)
     writer.u32(options.behind ?? 0)
-    method.request.encode(writer, request)
+    try {
+      method.request.encode(writer, request)
+    } catch (error) {
+      writer.rewind(start)
+      throw error
+    }
     writer.patchU32(start, writer.position - start - 4)
   }
 
@@ -245,10 +250,14 @@ export class Connection {
     if (kind === FRAME_KIND.failure && id === 0) throw decodeFailure(reader)
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) throw new FsError('BAD_FRAME', `an answer to no request (${id})`)
-    // Decoded before it is forgotten: an answer that is none ends the connection, and with it this call.
-    if (kind === FRAME_KIND.failure) waiting.reject(decodeFailure(reader))
-    else waiting.resolve(waiting.method.response.decode(reader))
     this.#waiting.delete(id)
+    try {
+      if (kind === FRAME_KIND.failure) waiting.reject(decodeFailure(reader))
+      else waiting.resolve(waiting.method.response.decode(reader))
+    } catch (error) {
+      // The next frame is whole all the same, and at a door it is somebody else's.
+      waiting.reject(error instanceof FsError ? error : new FsError('BAD_FRAME', String(error)))
+    }
   }
 
   #end(error: FsError): void {
