@@ -52,7 +52,7 @@ t.test('pages follow one another without a gap', async t => {
 t.test('only an administrator sets a quota, and it holds', async t => {
   t.equal(await bob.status('PATCH', '/projects/shop/quota', { gpus: 8 }), 403)
   await admin.ok('PATCH', '/projects/shop/quota', { names: 1, gpus: 2 })
-  t.has(await bob.ok('GET', '/projects/shop/quota'), { limits: { names: 1, gpus: 2, bytes: -1 } })
+  t.has(await bob.ok('GET', '/projects/shop/quota'), { limits: { names: 1, gpus: 2, executions: -1 } })
   t.equal(
     (await bob.send('POST', '/projects/shop/datasets', { name: 'more' })).body.code,
     'NAME_QUOTA_EXCEEDED',
@@ -140,10 +140,13 @@ t.test('activities stream as they happen, until the membership or the key ends',
 t.test('streams are bounded, and those of a client that has left count no more', async t => {
   const { key, api } = await platform.addUser('pia')
   await api.ok('POST', '/projects', { name: 'pond' })
-  const asked = `GET /api/v1/projects/pond/activities/stream HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${key}\r\n\r\n`
+  const path = '/api/v1/projects/pond/activities/stream'
+  const asked = `GET ${path} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${key}\r\n\r\n`
   using sockets = new DisposableStack()
   const open = async (times = 1) => {
-    const socket = sockets.adopt(connect(Number(new URL(platform.httpUrl).port), '127.0.0.1'), own => own.destroy())
+    const socket = sockets.adopt(connect(Number(new URL(platform.httpUrl).port), '127.0.0.1'), own =>
+      own.destroy(),
+    )
     socket.write(asked.repeat(times))
     return { socket, status: String(await once(socket, 'data')).split(' ')[1] }
   }

@@ -15,7 +15,8 @@ const password = 'correct horse battery'
 const attempt = (user: string, more = {}) =>
   api.send<{ token: string; message: string }>('POST', '/auth/login', { user, password, ...more })
 const sessionOf = async (user: string) => api.bearing((await attempt(user)).body.token)
-const linkFor = async (user: string) => new URL((await issueLink(platform.operator, platform.url, user)).link).hash.slice(1)
+const linkFor = async (user: string) =>
+  new URL((await issueLink(platform.operator, platform.url, user)).link).hash.slice(1)
 
 t.test('a link sets a password once, ends the keys, and is no credential itself', async t => {
   const ada = await platform.addUser('ada')

@@ -66,7 +66,7 @@ export const commands = [
     },
   }),
   verb('user link USER', {
-    sentence: 'Prints a new one-time link, for a password that was forgotten.',
+    sentence: 'Prints another link for a newcomer; a forgotten password needs `hopbine admin link`.',
     async run({ api, report }, user) {
       const made = await linkFor(api, user)
       await report.done(made, made.link)
