@@ -40,8 +40,8 @@ class ReplicaGroup {
     const time = new TestClock()
     const random = { ...time.host.random, fraction: () => id / 4 }
     const db = openDatabase(':memory:', { cacheKiB: 64 }, FIRST_STATE)
-    const state = new Tx(db, { seconds: 10, bytes: 10_000 })
-    const log = new SegmentedLog(disk, 64 * 1024)
+    const state = new Tx(db, { seconds: 10, bytes: 1_000_000 })
+    const log = new SegmentedLog(disk, 256 * 1024)
     await log.open(0, 0)
     const replica = new Replica({
       host: { ...time.host, random },
@@ -186,4 +186,26 @@ t.test('leader after leader loses its power, and nothing that was acknowledged i
     t.ok((root ?? 0) >= made, `${root} directories`)
   }
   t.same(group.fatal, [])
+})
+
+t.test('a follower that missed more entries than one turn sends catches up', async t => {
+  const group = new ReplicaGroup()
+  await group.open()
+  const { id, replica } = await group.leader()
+  group.cut.add((id % VOTERS.length) + 1)
+  let made = 0
+  for (let sequence = 1; sequence <= 1600; sequence++) {
+    replica.propose(
+      mkdirCommand(`/d${sequence}`, sequence),
+      () => made++,
+      error => t.error(error),
+    )
+    if (sequence % 200 === 0) await group.tick(2)
+  }
+  t.equal(new Set(group.hashes()).size, 2)
+  group.cut.clear()
+  await group.tick(30)
+  t.equal(made, 1600)
+  t.same(group.fatal.map(String), [])
+  t.equal(new Set(group.hashes()).size, 1)
 })
