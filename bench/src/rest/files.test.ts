@@ -154,6 +154,16 @@ t.test('archives are read by tar and by Python, and unzip undoes zip', async t =
   t.ok((await stat(join(cwd, 'run/empty'))).mode & 0o100)
 })
 
+t.test('only two large zip archives are made at a time', async t => {
+  await lab.write({ 'Logs/many/0': '' })
+  await lab.fs.truncate(lab.at('Logs/many/0'), 2 ** 39)
+  await Promise.all(Array.from({ length: 1000 }, (_, at) => lab.fs.mkdir(lab.at(`Logs/many/d${at}`))))
+  const requests = [1, 2, 3].map(() => lab.begin('GET', '/files/archive?path=Logs/many').end())
+  const answers = await Promise.all(requests.map(request => once(request, 'response')))
+  t.same(answers.map(([response]) => response.destroy().statusCode).sort(), [200, 200, 429])
+  await api.ok('DELETE', '/files?path=Logs/many&permanent=true')
+})
+
 t.test('odd names and times break neither archives nor listings', async t => {
   const path = String.raw`Logs/odd/..\..\evil`
   await lab.write({ [path]: '' })

@@ -12,10 +12,15 @@ import { type Sink, type Source, sourceOfFile } from './transfer.ts'
 
 /** Entries of a zip archive, whose directory is held in memory; more: INVALID_ARGUMENT. Tar has no bound. */
 export const ZIP_ENTRIES_MAX = 20_000
+/** The writer holds 6 KB for each entry, so few archives of more entries than this are made at a time. */
+const SMALL_ZIP_ENTRIES_MAX = 1000
+const LARGE_ZIPS_MAX = 2
 const TAR_BLOCK_BYTES = 512
 /** The bits of `st_mode` that tell the kind (inode(7)). */
 export const UNIX_KIND = { mask: 0o170000, file: 0o100000, directory: 0o040000, symlink: 0o120000 } as const
 const TAR_TYPES = { file: 'File', directory: 'Directory', symlink: 'SymbolicLink' } as const
+
+let largeZips = 0
 
 interface Member {
   /** Ends with `/` for a directory. Has no backslash, with which it could lead anywhere on Windows. */
@@ -30,11 +35,19 @@ export async function pack(fs: FileSystem, top: DatasetLocation, format: 'zip' |
   await requireRight(fs, top.dataset, 'read')
   const status = await statusOf(fs, top.absolute)
   if (format === 'tar') return sink => writeTar(fs, membersOf(fs, top), sink)
-  if (status.isDirectory()) {
-    const { files, directories } = await fs.getContentSummary(top.absolute)
-    requireZipEntries(files + directories)
+  const totals = status.isDirectory()
+    ? await fs.getContentSummary(top.absolute)
+    : { files: 1, directories: 0 }
+  const count = totals.files + totals.directories
+  requireZipEntries(count)
+  if (count <= SMALL_ZIP_ENTRIES_MAX) return sink => writeZip(fs, membersOf(fs, top), sink, count)
+  return async sink => {
+    if (largeZips >= LARGE_ZIPS_MAX) {
+      throw new FsError('RATE_LIMITED', 'other large zip archives are being made; try later, or ask for tar')
+    }
+    largeZips += 1
+    await writeZip(fs, membersOf(fs, top), sink, count).finally(() => largeZips--)
   }
-  return sink => writeZip(fs, membersOf(fs, top), sink)
 }
 
 export function requireZipEntries(count: number): void {
@@ -73,12 +86,18 @@ async function writeTar(fs: FileSystem, members: AsyncIterable<Member>, sink: Si
   await sink(Buffer.alloc(2 * TAR_BLOCK_BYTES))
 }
 
-async function writeZip(fs: FileSystem, members: AsyncIterable<Member>, sink: Sink): Promise<void> {
+async function writeZip(
+  fs: FileSystem,
+  members: AsyncIterable<Member>,
+  sink: Sink,
+  expected: number,
+): Promise<void> {
   const { zipWriter, FileReader, textReader } = await import('./zip-streams.ts')
   const zip = zipWriter(sink)
   let count = 0
   for await (const { name, kind, mode, status } of members) {
-    requireZipEntries(++count)
+    if (++count > expected + SMALL_ZIP_ENTRIES_MAX)
+      throw new FsError('STALE', 'the tree keeps growing; try again when it is complete')
     const options = { lastModDate: dateOf(status.mtime.seconds), unixMode: UNIX_KIND[kind] | mode }
     if (kind === 'directory') await zip.add(name, undefined, { ...options, directory: true })
     else if (kind === 'symlink') await zip.add(name, textReader(status.target), options)

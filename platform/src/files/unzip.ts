@@ -10,7 +10,7 @@ import {
   FsError,
   isFsError,
 } from '@hopbine/client/index.ts'
-import type { Entry } from '@zip.js/zip.js'
+import type { Entry, FileEntry } from '@zip.js/zip.js'
 import type { DatasetLocation } from './location.ts'
 import { requireZipEntries, UNIX_KIND } from './pack.ts'
 import { type Destination, requireRoom, staged } from './staging.ts'
@@ -26,7 +26,8 @@ const DEPTH_MAX = 64
 interface Plan {
   /** As `/NAME/…`, each behind the one that holds it. */
   readonly directories: Set<string>
-  readonly files: Map<string, { readonly content: Source; readonly mode: number }>
+  /** With their declared sizes. The library's entries weigh 8 KB each, so they are read again, not kept. */
+  readonly files: Map<string, number>
   bytes: number
 }
 
@@ -37,7 +38,7 @@ interface Plan {
 export async function unzip(fs: FileSystem, from: DatasetLocation, to: Destination): Promise<FileStatus> {
   const archive = await fs.openFile(from.absolute)
   return staged(fs, to, async top => {
-    const { directories, files, bytes } = await planOf(archive).catch(refuseDamaged)
+    const { directories, files, bytes } = await planOf(archive)
     await requireRoom(fs, to.location.dataset, bytes, directories.size + files.size)
     if (bytes > Math.max(HARMLESS_BYTES, archive.size * EXPANSION_MAX)) {
       throw refusal(`it would grow to over ${EXPANSION_MAX} times its size`)
@@ -48,15 +49,28 @@ export async function unzip(fs: FileSystem, from: DatasetLocation, to: Destinati
     const placeOf = (path: string) => top + path.slice(isWrapped ? own.length : 0)
     if (!isWrapped) await fs.mkdir(top)
     for (const path of directories) await fs.mkdir(placeOf(path))
-    for (const [path, { content, mode }] of files)
-      await store(fs, placeOf(path), content, { mode, signal: to.signal })
+    for await (const entry of entriesOf(archive)) {
+      if (entry.directory) continue
+      const path = `/${namesOf(entry).join('/')}`
+      if (files.get(path) !== entry.uncompressedSize) throw refusal('it was changed meanwhile')
+      const mode = 0o666 | (modeOf(entry) & 0o111)
+      await store(fs, placeOf(path), contentOf(entry), { mode, signal: to.signal })
+    }
   })
 }
 
-async function planOf(archive: FileHandle): Promise<Plan> {
+async function* entriesOf(archive: FileHandle): AsyncGenerator<Entry> {
   const { zipReader } = await import('./zip-streams.ts')
+  try {
+    yield* zipReader(archive).getEntriesGenerator()
+  } catch (error) {
+    refuseDamaged(error as Error)
+  }
+}
+
+async function planOf(archive: FileHandle): Promise<Plan> {
   const plan: Plan = { directories: new Set(), files: new Map(), bytes: 0 }
-  for await (const entry of zipReader(archive).getEntriesGenerator()) {
+  for await (const entry of entriesOf(archive)) {
     addEntry(plan, entry)
     requireZipEntries(plan.directories.size + plan.files.size)
   }
@@ -66,29 +80,41 @@ async function planOf(archive: FileHandle): Promise<Plan> {
   return plan
 }
 
-function addEntry(plan: Plan, entry: Entry): void {
+/** Refuses an entry that could lead anywhere but below the destination. */
+function namesOf(entry: Entry): string[] {
   const shown = JSON.stringify(entry.filename)
-  const unixMode = entry.externalFileAttributes >>> 16
-  if ((unixMode & UNIX_KIND.mask) === UNIX_KIND.symlink) throw refusal(`${shown} is a symbolic link`)
+  if ((modeOf(entry) & UNIX_KIND.mask) === UNIX_KIND.symlink) throw refusal(`${shown} is a symbolic link`)
   // Some Windows programs separate names by backslashes.
   const names = entry.filename.split(/[/\\]/).filter(name => name !== '' && name !== '.')
   if (/^([/\\]|[a-z]:[/\\])/i.test(entry.filename) || names.includes('..')) {
     throw refusal(`${shown} leads out of the destination`)
   }
   if (names.length > DEPTH_MAX) throw refusal(`an entry lies over ${DEPTH_MAX} directories deep`)
+  return names.map(checkedName)
+}
+
+function addEntry(plan: Plan, entry: Entry): void {
+  const names = namesOf(entry)
   let path = ''
   for (const [index, name] of names.entries()) {
-    path += `/${checkedName(name)}`
+    path += `/${name}`
     if (entry.directory || index < names.length - 1) plan.directories.add(path)
   }
   if (entry.directory) return
-  if (path === '' || plan.files.has(path)) throw refusal(`${shown} has no name of its own`)
+  if (path === '' || plan.files.has(path)) throw refusal(`"${entry.filename}" has no name of its own`)
+  plan.files.set(path, entry.uncompressedSize)
+  plan.bytes += entry.uncompressedSize
+}
+
+function modeOf(entry: Entry): number {
+  return entry.externalFileAttributes >>> 16
+}
+
+function contentOf(entry: FileEntry): Source {
   const inflate: Source = async sink => {
     await entry.getData(new WritableStream({ write: sink })).catch(refuseDamaged)
   }
-  const content = ofLength(inflate, entry.uncompressedSize, `the entry ${shown}`)
-  plan.files.set(path, { content, mode: 0o666 | (unixMode & 0o111) })
-  plan.bytes += entry.uncompressedSize
+  return ofLength(inflate, entry.uncompressedSize, `the entry "${entry.filename}"`)
 }
 
 function refusal(why: string, cause?: Error): FsError {
