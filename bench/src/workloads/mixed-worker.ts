@@ -55,6 +55,7 @@ export class MixedWorker {
         continue
       }
       this.#touched = []
+      const startedMs = performance.now()
       try {
         await this.#step()
         this.operations += 1
@@ -65,11 +66,18 @@ export class MixedWorker {
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException
         for (const path of this.#touched) this.#files.delete(path)
-        if (this.isServed || !AWAY_CODES.includes(code ?? '')) this.problems.push(message)
+        const problem = `${message}, after ${Math.round(performance.now() - startedMs)} ms`
+        if (this.isServed || !AWAY_CODES.includes(code ?? '')) this.problems.push(problem)
         // Whoever replaces the daemon says when it is there.
         else await sleep(AWAY_MS)
       }
     }
+  }
+
+  /** Resolves when the step in hand has ended, well or badly. */
+  async untilNextStep(): Promise<void> {
+    const steps = (): number => this.operations + this.problems.length
+    for (const before = steps(); steps() === before; ) await sleep(AWAY_MS)
   }
 
   /** Every file that is known is there with its bytes. */
@@ -177,7 +185,8 @@ export class MixedWorker {
   async #tree(): Promise<void> {
     this.#made += 1
     const top = join(this.#top, `t${this.#made}`)
-    await fs.mkdir(join(top, 'a', 'b'), { recursive: true })
+    // One by one: Node's recursive mkdir may report a mount that went away as ENOENT.
+    for (const path of ['', 'a', 'a/b']) await fs.mkdir(join(top, path))
     for (let file = 0; file < 10; file++) await fs.writeFile(join(top, 'a', `f${file}`), patternAt(file, 700))
     await fs.symlink('a', join(top, 'link'))
     await fs.link(join(top, 'a', 'f1'), join(top, 'a', 'b', 'hard'))

@@ -130,6 +130,8 @@ class MixedRun {
         await sleep(SERVER_LIFE_MS * (0.5 + this.#random.fraction()))
         await cluster.end(role, 'SIGKILL')
         await cluster.startAgain(role)
+        // Outages in a row would add up to more than the time-out of one call.
+        await Promise.all(this.#workers.map(worker => worker.untilNextStep()))
       }
     }
   }
@@ -150,6 +152,7 @@ class MixedRun {
       this.#workers.reduce((total, worker) => total + worker[of], 0)
     const problems = this.#workers.flatMap(worker => worker.problems)
     for (const problem of problems.slice(0, 20)) this.#bench.note(problem)
+    if (problems.length > 0) this.#bench.note(this.#mounted.said)
     for (const worker of this.#workers) await worker.remove()
     const { nodes, handles } = await this.#forgotten()
     const rpc = await this.#bench.cluster.operator()

@@ -50,6 +50,9 @@ const IN_FLIGHT_MAX = 4096
  */
 const INTERRUPT_READ_MS = 100
 const INTERRUPT_CHANGE_MS = 1_000
+const EIO = errnoNumber('EIO')
+/** Between two log lines about it, at least, in milliseconds. */
+const EXPLAIN_MS = 1_000
 /** Operations that change nothing: giving one up is harmless. */
 const READS: ReadonlySet<OperationName> = new Set<OperationName>([
   'lookup',
@@ -86,6 +89,7 @@ export class FuseSession {
   readonly #service: FuseService
   readonly #pending = new Map<number, Pending>()
   #isPaused = false
+  #quietUntilMs = 0
   #finish: { resolve(): void; reject(error: Error): void } | undefined
   #agree: { resolve(has: ReadonlySet<CapabilityName>): void; reject(error: Error): void } | undefined
 
@@ -193,12 +197,20 @@ export class FuseSession {
 
   #refuse(header: RequestHeader, error: unknown): void {
     const errno = errnoOf(error)
+    if (errno === EIO) this.#explain(header, error as Error)
     if (errno !== undefined) return this.#write([encodeError(header.unique, errno)])
     this.counters.defects += 1
     const operation = nameOf(header.opcode)
     const { stack = String(error) } = error as Error
     this.#options.logger.error({ operation, nodeId: header.nodeId, stack }, 'mount-defect')
-    this.#write([encodeError(header.unique, errnoNumber('EIO'))])
+    this.#write([encodeError(header.unique, EIO)])
+  }
+
+  /** The program learns only a number; the log says why. */
+  #explain({ opcode, nodeId }: RequestHeader, { message }: Error): void {
+    if (performance.now() < this.#quietUntilMs) return
+    this.#quietUntilMs = performance.now() + EXPLAIN_MS
+    this.#options.logger.warn({ operation: nameOf(opcode), nodeId, message }, 'input-output-error')
   }
 
   #write(parts: readonly Buffer[], reply?: Reply): void {
