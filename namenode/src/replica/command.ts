@@ -1,6 +1,7 @@
 /** An entry of the log: which operation, who, when, which write of which session, and the command itself. */
 
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { FRAME_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { type Person, person as personCodec } from '@hopbine/common/protocol/session.ts'
 import { Reader } from '@hopbine/common/wire/reader.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
@@ -30,7 +31,15 @@ export interface Command {
 /** Bits that say who gave a command. */
 const WHO = { superuser: 1, person: 2 } as const
 
+/** Bytes of one entry: it must fit into one frame to a follower, with the head of the append. */
+const COMMAND_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024
+
+/**
+ * Throws FRAME_TOO_LARGE for a command that no append could carry. The size of its request does not tell:
+ * fields that a request leaves out are written in full here.
+ */
 export function encodeCommand(writer: Writer, { operation, envelope, body }: Command): void {
+  const start = writer.position
   writer.u16(operation.method.id)
   writer.text(envelope.user)
   writer.u8((envelope.superuser ? WHO.superuser : 0) | (envelope.person === undefined ? 0 : WHO.person))
@@ -43,6 +52,12 @@ export function encodeCommand(writer: Writer, { operation, envelope, body }: Com
   writer.f64(envelope.seconds)
   writer.u32(envelope.nanos)
   operation.command.encode(writer, body)
+  if (writer.position - start > COMMAND_BYTES_MAX) {
+    throw new FsError(
+      'FRAME_TOO_LARGE',
+      `${operation.method.name} takes more than ${COMMAND_BYTES_MAX} bytes in the log: send it in parts`,
+    )
+  }
 }
 
 /** Throws UNSUPPORTED for an entry of a newer program. */

@@ -185,8 +185,8 @@ export class Replica {
   }
 
   /**
-   * Puts a command into the log; `done` gets the answer when it is committed and applied. Throws BUSY, and
-   * VERSION_MISMATCH for a command that not all members know.
+   * Puts a command into the log; `done` gets the answer when it is committed and applied. Throws BUSY,
+   * FRAME_TOO_LARGE, and VERSION_MISMATCH for a command that not all members know.
    */
   propose(
     command: Command,
