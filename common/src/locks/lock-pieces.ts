@@ -67,3 +67,41 @@ export function within(pieces: readonly LockPiece[], range: LockRange): LockPiec
       end: Math.min(piece.end, range.end),
     }))
 }
+
+/** Index of the first of sorted, disjoint ranges that ends at or behind a byte; their number if none does. */
+export function firstReaching(ranges: readonly LockRange[], byte: number): number {
+  let [low, high] = [0, ranges.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((ranges[middle] as LockRange).end < byte) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/**
+ * Replaces, in place, the pieces in and next to a range by what `change` makes of them. Answers by how many
+ * the list has grown.
+ */
+export function changeAround(
+  pieces: LockPiece[],
+  range: LockRange,
+  change: (near: LockPiece[]) => LockPiece[],
+): number {
+  const from = firstReaching(pieces, range.start - 1)
+  const near = pieces.slice(from, firstReaching(pieces, range.end + 1) + 1)
+  const changed = change(near)
+  pieces.splice(from, near.length, ...changed)
+  return changed.length - near.length
+}
+
+/** The bytes that any of the ranges covers, as sorted, disjoint ranges. */
+export function unionOf(ranges: readonly LockRange[]): LockRange[] {
+  const union: { start: number; end: number }[] = []
+  for (const { start, end } of ranges.toSorted((a, b) => a.start - b.start)) {
+    const last = union.at(-1)
+    if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end)
+    else union.push({ start, end })
+  }
+  return union
+}

@@ -2,7 +2,17 @@
  * The locks of one kind on one inode: who holds what, and who waits, in order of arrival. It knows nothing of
  * other inodes. Pure.
  */
-import { LOCK_TYPE, type LockPiece, type LockRange, overlaps, without, withPiece } from './lock-pieces.ts'
+import {
+  changeAround,
+  firstReaching,
+  LOCK_TYPE,
+  type LockPiece,
+  type LockRange,
+  overlaps,
+  unionOf,
+  without,
+  withPiece,
+} from './lock-pieces.ts'
 
 export const LOCK_KIND = { posix: 0, flock: 1 } as const
 export type LockKind = (typeof LOCK_KIND)[keyof typeof LOCK_KIND]
@@ -32,7 +42,7 @@ export interface Waiter {
 export type WaitEnd = 'granted' | 'deadlock' | 'cancelled'
 
 export class LockQueue {
-  readonly held = new Map<string, readonly LockPiece[]>()
+  readonly held = new Map<string, LockPiece[]>()
   readonly waiters: Waiter[] = []
 
   get isEmpty(): boolean {
@@ -56,6 +66,20 @@ export class LockQueue {
     }
   }
 
+  /** Those of many pieces that no lock excludes, leaving aside the locks of their own owners. */
+  grantable(wanted: readonly HeldLock[]): HeldLock[] {
+    if (wanted.length <= 1) return wanted.filter(piece => this.conflict(piece) === undefined)
+    const owners = new Set(wanted.map(({ owner }) => owner))
+    const others = [...this.held].flatMap(([owner, pieces]) => (owners.has(owner) ? [] : pieces))
+    const locked = unionOf(others)
+    const written = unionOf(others.filter(({ type }) => type === LOCK_TYPE.write))
+    return wanted.filter(({ type, start, end }) => {
+      const taken = type === LOCK_TYPE.write ? locked : written
+      const next = taken[firstReaching(taken, start)]
+      return next === undefined || next.start > end
+    })
+  }
+
   /** Whether one of the first `before` waiters asks for what excludes this one. */
   isBehind(wanted: HeldLock, before: number): boolean {
     return this.waiters
@@ -65,20 +89,18 @@ export class LockQueue {
 
   /** Puts the piece in place of what the owner held there; answers by how many pieces that is more. */
   assign({ owner, ...piece }: HeldLock): number {
-    const before = this.held.get(owner) ?? []
-    const after = withPiece(before, piece)
-    this.held.set(owner, after)
-    return after.length - before.length
+    const pieces = this.held.get(owner) ?? []
+    this.held.set(owner, pieces)
+    return changeAround(pieces, piece, near => withPiece(near, piece))
   }
 
   /** Answers by how many pieces the owner has more: splitting adds one. */
   release(owner: string, range: LockRange): number {
-    const before = this.held.get(owner)
-    if (before === undefined) return 0
-    const after = without(before, range)
-    if (after.length === 0) this.held.delete(owner)
-    else this.held.set(owner, after)
-    return after.length - before.length
+    const pieces = this.held.get(owner)
+    if (pieces === undefined) return 0
+    const more = changeAround(pieces, range, near => without(near, range))
+    if (pieces.length === 0) this.held.delete(owner)
+    return more
   }
 
   all(): HeldLock[] {

@@ -307,3 +307,28 @@ t.test('with many threads per owner nobody is forgotten, and nobody waits for it
   }
   t.equal(count.end, count.wait, 'each wait ended once')
 })
+
+t.test('one unlock wakes ten thousand readers', async t => {
+  const waits = new Waits()
+  waits.table.tryLock(FILE, lock('a', 'write'))
+  for (let i = 0; i < 10_000; i++) waits.wait(FILE, lock('b', 'read'))
+  waits.table.unlock(FILE, 'a', WHOLE_FILE)
+  t.equal(waits.told.filter(told => told === 'b granted').length, 10_000)
+})
+
+t.test('many pieces at once are judged as each would be alone', async t => {
+  const table = new LockTable()
+  table.noteAll(FILE, [
+    lock('a', 'read', 2, 9),
+    lock('b', 'read', 4, 5),
+    lock('b', 'write', 13, 14),
+    lock('c', 'write', 17, 18),
+  ])
+  for (const type of ['read', 'write'] as const) {
+    const wanted = Array.from({ length: 20 }, (_, i) => lock('c', type, i, i + 1))
+    t.same(
+      table.grantable(FILE, wanted),
+      wanted.filter(piece => table.test(FILE, piece) === undefined),
+    )
+  }
+})

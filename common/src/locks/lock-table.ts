@@ -6,7 +6,7 @@
  * but not when its owner holds a lock itself, since the others may wait for that one. What remains is a wait
  * for a process that holds a lock under another owner, which the table cannot see: `insist` ends it.
  */
-import { LOCK_END, LOCK_TYPE, type LockRange } from './lock-pieces.ts'
+import { LOCK_END, LOCK_TYPE, type LockRange, unionOf } from './lock-pieces.ts'
 import {
   type HeldLock,
   LOCK_KIND,
@@ -33,6 +33,9 @@ export class LockTable {
   readonly #groupOf: (owner: string) => string
   readonly #heldByGroup = new Map<string, number>()
   #held = 0
+  /** Queues whose waiters are to be looked at when the change under way is complete. */
+  readonly #toWake = new Set<LockQueue>()
+  #isChanging = false
 
   /** `groupOf` says for whom an owner's pieces are counted together. */
   constructor(groupOf: (owner: string) => string = () => '') {
@@ -100,6 +103,48 @@ export class LockTable {
   /** Notes what was granted elsewhere, without a look at what stands in the way. */
   note(place: LockPlace, granted: HeldLock): void {
     this.#grant(place, granted)
+  }
+
+  /** `note` for many pieces, at little more than the cost of sorting them. */
+  noteAll(place: LockPlace, granted: readonly HeldLock[]): void {
+    const sorted = granted.toSorted((a, b) => a.start - b.start)
+    this.together(() => {
+      for (const [owner, pieces] of Map.groupBy(sorted, piece => piece.owner))
+        this.#grantAll(place, owner, pieces)
+    })
+  }
+
+  /**
+   * The owner holds these pieces and no others, and nobody gets in between. One that cannot be granted fares
+   * as in `tryLock`.
+   */
+  restore(place: LockPlace, owner: string, pieces: readonly HeldLock[]): void {
+    const granted = this.grantable(place, pieces)
+    this.together(() => {
+      let next = 0
+      for (const { start, end } of unionOf(place.kind === LOCK_KIND.flock ? granted : pieces)) {
+        if (start > next) this.unlock(place, owner, { start: next, end: start - 1 })
+        next = end + 1
+      }
+      if (next <= LOCK_END) this.unlock(place, owner, { start: next, end: LOCK_END })
+      this.noteAll(place, granted)
+    })
+  }
+
+  /** See `LockQueue.grantable`. */
+  grantable(place: LockPlace, wanted: readonly HeldLock[]): readonly HeldLock[] {
+    return this.#find(place)?.grantable(wanted) ?? wanted
+  }
+
+  /** Makes many changes as one: waiters are looked at once, at the end. */
+  together(change: () => void): void {
+    if (this.#isChanging) return change()
+    this.#isChanging = true
+    try {
+      change()
+    } finally {
+      this.#wakeAll()
+    }
   }
 
   unlock(place: LockPlace, owner: string, range: LockRange): void {
@@ -190,19 +235,41 @@ export class LockTable {
   }
 
   #grant(place: LockPlace, wanted: HeldLock): void {
-    const { owner, type } = wanted
+    this.#grantAll(place, wanted.owner, [wanted])
+  }
+
+  #grantAll(place: LockPlace, owner: string, pieces: readonly HeldLock[]): void {
     const isFirst = place.kind === LOCK_KIND.posix && !this.#posixPieces.has(owner)
     const queue = this.#queueOf(place)
-    this.#count(place.kind, owner, queue.assign(wanted))
+    for (const piece of pieces) this.#count(place.kind, owner, queue.assign(piece))
     if (place.kind === LOCK_KIND.posix) this.#refuseCircles(queue.waiters, owner)
     // A stronger lock may have become a weaker one.
-    if (type === LOCK_TYPE.read) this.#wake(place)
+    if (pieces.some(({ type }) => type === LOCK_TYPE.read)) this.#wake(place)
     // An owner that holds something lets nobody go first any more.
     if (isFirst) for (const waiter of [...(this.#posixWaits.get(owner) ?? [])]) this.#wake(waiter.place)
   }
 
   #wake(place: LockPlace): void {
-    const waiters = this.#find(place)?.waiters ?? []
+    const queue = this.#find(place)
+    if (queue === undefined || queue.waiters.length === 0) return
+    this.#toWake.add(queue)
+    if (!this.#isChanging) this.#wakeAll()
+  }
+
+  /** A grant may allow further ones. They join the set, so the stack does not grow with the waiters. */
+  #wakeAll(): void {
+    this.#isChanging = true
+    try {
+      for (const queue of this.#toWake) {
+        this.#toWake.delete(queue)
+        this.#grantWaiting(queue)
+      }
+    } finally {
+      this.#isChanging = false
+    }
+  }
+
+  #grantWaiting({ waiters }: LockQueue): void {
     for (let i = 0; i < waiters.length; ) {
       const waiter = waiters[i] as Waiter
       if (!this.#mayGrant(waiter, i)) {
@@ -210,8 +277,9 @@ export class LockTable {
         continue
       }
       this.#endWait(waiter, 'granted')
-      this.#grant(place, waiter.wanted)
-      i = 0
+      this.#grant(waiter.place, waiter.wanted)
+      // Those that were passed over get another look.
+      this.#wake(waiter.place)
     }
   }
 

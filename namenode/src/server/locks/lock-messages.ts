@@ -2,7 +2,7 @@
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { LOCK_END, LOCK_TYPE, type LockType } from '@hopbine/common/locks/lock-pieces.ts'
 import { type HeldLock, LOCK_KIND, type LockKind, type LockPlace } from '@hopbine/common/locks/lock-queue.ts'
-import type { LockPieceMessage } from '@hopbine/common/protocol/locks.ts'
+import { LOCKS_MAX, type LockPieceMessage } from '@hopbine/common/protocol/locks.ts'
 import { type LockSession, ownerOf } from './lock-session.ts'
 
 /** Longest name of an owner, in characters. */
@@ -14,6 +14,32 @@ export function requirePiece({ kind, owner, type, start, end }: LockPieceMessage
   const isRange = start >= 0 && start <= end && end <= LOCK_END
   if (isKnown && isRange && owner !== '' && owner.length <= OWNER_MAX) return
   throw new FsError('INVALID_ARGUMENT', `no lock: kind ${kind}, type ${type}, bytes ${start} to ${end}`)
+}
+
+/**
+ * Pieces of one session, however it came by them. An honest one passes `LOCKS_MAX` a little, by unlocking the
+ * middle of a piece or by waits that are granted later, and must still be able to report what it holds.
+ */
+export const PIECES_MAX = 2 * LOCKS_MAX
+
+/** Throws INVALID_ARGUMENT unless all are locks and a session that holds `held` others has room for them. */
+export function requirePieces(pieces: readonly LockPieceMessage[], held: number): void {
+  if (pieces.length > 0 && held + pieces.length > PIECES_MAX) {
+    throw new FsError('INVALID_ARGUMENT', `a session holds at most ${PIECES_MAX} locked ranges: unlock some`)
+  }
+  for (const piece of pieces) requirePiece(piece)
+}
+
+/** A session's pieces of one inode, by kind. */
+export function byPlace(
+  session: LockSession,
+  inodeId: number,
+  pieces: readonly LockPieceMessage[],
+): [LockPlace, HeldLock[]][] {
+  return [...Map.groupBy(pieces, ({ kind }) => kind)].map(([kind, ofKind]) => [
+    placeOf(inodeId, kind),
+    ofKind.map(piece => heldOf(session, piece)),
+  ])
 }
 
 export function placeOf(inodeId: number, kind: number): LockPlace {

@@ -7,6 +7,7 @@ import { PUSH } from '@hopbine/common/protocol/session.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import t, { type Test } from 'tap'
 import { ServedNamenode } from '../testing/served-namenode.ts'
+import { PIECES_MAX } from './lock-messages.ts'
 
 const { granted, refused, deadlock, delegated, cancelled } = rpc.LOCK_OUTCOME
 
@@ -215,4 +216,30 @@ t.test('after an answer that nobody waited for the owner holds what it says', as
   }
   await t.rejects(b.lock(5, piece('1', 'w', 5, 4)), { code: 'INVALID_ARGUMENT' })
   await t.rejects(b.lock(5, piece('', 'w')), { code: 'INVALID_ARGUMENT' })
+})
+
+t.test('locks that come in lists are checked and bounded too', async t => {
+  const a = await Asker.open(await ServedNamenode.start(t))
+  const invalid = { code: 'INVALID_ARGUMENT' }
+  const restore = (inodeId: number, kind: number, locks: Piece[]) =>
+    a.client.call(rpc.restoreLocks, {
+      incarnation: a.incarnation,
+      inodeId,
+      kind,
+      owner: '1',
+      locks,
+      cancel: [],
+    })
+  const one = piece('1', 'w')
+  const most = Array.from({ length: PIECES_MAX }, (_, i) => piece('1', 'w', 4 * i, 4 * i + 2))
+  await t.rejects(restore(5, 2, [one]), invalid, 'an unknown kind')
+  const { delegation } = await a.lock(7, one, { delegate: true })
+  await restore(5, 0, most)
+  await t.rejects(restore(6, 0, [one]), invalid)
+  await t.rejects(a.giveBack(7, delegation, [one]), invalid)
+  await t.rejects(a.unlock(5, piece('1', 'w', 1, 1)), invalid, 'a split')
+  await a.unlock(5, piece('1', 'w', 0, 2))
+  await t.resolves(a.giveBack(7, delegation, [one]))
+  a.incarnation = 0
+  await t.rejects(a.openAgain([{ inodeId: 5, delegation: 0, locks: [...most, one] }]), invalid)
 })

@@ -26,7 +26,15 @@ import { PUSH } from '@hopbine/common/protocol/session.ts'
 import type { ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import { Grace } from './grace.ts'
 import { InodeDecisions, QUIET_MS } from './inode-decisions.ts'
-import { heldOf, messageOf, placeOf, requirePiece } from './lock-messages.ts'
+import {
+  byPlace,
+  heldOf,
+  messageOf,
+  PIECES_MAX,
+  placeOf,
+  requirePiece,
+  requirePieces,
+} from './lock-messages.ts'
 import { clientOf, type LockSession } from './lock-session.ts'
 import { LockSessions } from './lock-sessions.ts'
 import type { Remembered } from './remembered-sessions.ts'
@@ -80,6 +88,13 @@ export class Locks {
       for (const inodeId of known.delegated) this.#remind(inodeId)
       return { incarnation, lost: [] }
     }
+    requirePieces(
+      inodes.flatMap(({ locks }) => locks),
+      0,
+    )
+    if (new Set(inodes.map(({ inodeId }) => inodeId)).size < inodes.length) {
+      throw new FsError('INVALID_ARGUMENT', 'an inode is claimed twice')
+    }
     if (known !== undefined) this.#endSession(known)
     const session = this.#sessions.begin(connection)
     const isAwaited = incarnation !== 0 && this.#grace.awaits(connection.clientId)
@@ -129,7 +144,11 @@ export class Locks {
     const session = this.#sessions.caller(connection, incarnation)
     const own = this.#ownDelegation(session, inodeId)
     if (own !== undefined) return own
-    this.#table.unlock(placeOf(inodeId, piece.kind), session.key(piece.owner), piece)
+    const [place, owner] = [placeOf(inodeId, piece.kind), session.key(piece.owner)]
+    const held = this.#table.heldBy(session.clientId)
+    const isSplit = ({ start, end }: HeldLock): boolean => start < piece.start && piece.end < end
+    if (held >= PIECES_MAX && this.#table.piecesOf(place, owner).some(isSplit)) requirePieces([piece], held)
+    this.#table.unlock(place, owner, piece)
     return GRANTED
   }
 
@@ -160,32 +179,27 @@ export class Locks {
     const session = this.#sessions.caller(connection, incarnation)
     const current = this.#inodes.find(inodeId)?.delegation
     if (current?.session !== session || current.number !== delegation) return
-    for (const piece of locks) {
-      requirePiece(piece)
-      this.#table.tryLock(placeOf(inodeId, piece.kind), heldOf(session, piece))
-    }
+    requirePieces(locks, this.#table.heldBy(session.clientId))
+    // Nobody else holds anything of a delegated inode.
+    for (const [place, pieces] of byPlace(session, inodeId, locks)) this.#table.noteAll(place, pieces)
     this.#inodes.end(inodeId)
   }
 
   restore(request: RequestOf<typeof restoreLocks>, connection: ServerConnection): void {
     const { incarnation, inodeId, kind, owner, locks, cancel } = request
     const session = this.#sessions.caller(connection, incarnation)
-    for (const number of cancel) session.requests.get(number)?.cancel()
-    if (this.#ownDelegation(session, inodeId) !== undefined) return
-    const place = placeOf(inodeId, kind)
-    // Piece by piece, so that nobody gets in between; what is not listed goes.
-    let next = 0
-    for (const piece of [...locks].sort((a, b) => a.start - b.start)) {
-      requirePiece(piece)
-      if (piece.start > next) {
-        this.#table.unlock(place, session.key(owner), { start: next, end: piece.start - 1 })
-      }
-      this.#table.tryLock(place, heldOf(session, { ...piece, kind, owner }))
-      next = piece.end + 1
-    }
-    if (next <= WHOLE_FILE.end) {
-      this.#table.unlock(place, session.key(owner), { start: next, end: WHOLE_FILE.end })
-    }
+    requirePiece({ kind, owner, type: 0, pid: 0, ...WHOLE_FILE })
+    this.#table.together(() => {
+      for (const number of cancel) session.requests.get(number)?.cancel()
+    })
+    if (this.#inodes.find(inodeId)?.delegation !== undefined) return
+    const [place, key] = [placeOf(inodeId, kind), session.key(owner)]
+    requirePieces(locks, this.#table.heldBy(session.clientId) - this.#table.piecesOf(place, key).length)
+    this.#table.restore(
+      place,
+      key,
+      locks.map(piece => heldOf(session, { ...piece, owner })),
+    )
   }
 
   declareOpens(
@@ -321,25 +335,23 @@ export class Locks {
     const decision = this.#inodes.of(inodeId)
     if (decision.delegation !== undefined) return false
     if (delegation !== 0) {
-      if (this.#table.locksOf(inodeId).length > 0) return false
+      if (this.#table.locksOf(inodeId).length > 0 || session.delegated.size >= DELEGATIONS_MAX) return false
       this.#inodes.delegate(inodeId, session, delegation)
       decision.isSettled = true
       return true
     }
-    for (const piece of locks) {
-      requirePiece(piece)
-      const conflict = this.#table.tryLock(placeOf(inodeId, piece.kind), heldOf(session, piece))
-      if (conflict === undefined) continue
-      this.#table.dropOwnersOf(inodeId, owner => clientOf(owner) === session.clientId)
-      return false
-    }
+    const places = byPlace(session, inodeId, locks)
+    if (places.some(([place, all]) => this.#table.grantable(place, all).length < all.length)) return false
+    for (const [place, pieces] of places) this.#table.noteAll(place, pieces)
     return true
   }
 
   #endSession(session: LockSession): void {
     session.isOver = true
-    for (const request of [...session.requests.values()]) request.cancel()
-    this.#table.dropOwners(owner => clientOf(owner) === session.clientId)
+    this.#table.together(() => {
+      for (const request of [...session.requests.values()]) request.cancel()
+      this.#table.dropOwners(owner => clientOf(owner) === session.clientId)
+    })
     for (const inodeId of [...session.delegated]) this.#inodes.end(inodeId)
     this.#sessions.end(session)
   }
@@ -348,9 +360,12 @@ export class Locks {
     const nowMs = this.#host.clock.monotonicMs()
     for (const session of this.#sessions.silent()) this.#endSession(session)
     for (const clientId of this.#grace.late(nowMs)) this.#sessions.forget(clientId)
-    for (const waiter of [...this.#table.waiters]) {
-      if (!waiter.insists && nowMs - (this.#since.get(waiter) ?? nowMs) > YIELD_MS) this.#table.insist(waiter)
-    }
+    this.#table.together(() => {
+      for (const waiter of [...this.#table.waiters]) {
+        if (!waiter.insists && nowMs - (this.#since.get(waiter) ?? nowMs) > YIELD_MS)
+          this.#table.insist(waiter)
+      }
+    })
     this.#inodes.trim(nowMs)
     this.#remembered.catchUp()
   }
