@@ -1,11 +1,14 @@
 /**
  * Block capabilities: the right to read or write one block for a short time, minted by the namenode and
- * checked by datanodes that share its key. Fixed fields, the principal's name, and an HMAC-SHA256 (RFC 2104)
- * over both. It knows no clock: the minter says when a capability ends, the checker says what time it is.
+ * checked by datanodes that share its key. Fixed fields, the principal's name, a digest of each member that
+ * a write may be forwarded to, and an HMAC-SHA256 (RFC 2104) over all of it. It knows no clock: the minter
+ * says when a capability ends, the checker says what time it is.
  */
 import { hash, timingSafeEqual } from 'node:crypto'
 import { assert } from '../base/assert.ts'
 import { FsError } from '../base/errors.ts'
+import { REPLICATION_MAX } from '../base/limits.ts'
+import type { DatanodeAddress } from './types.ts'
 
 /** Bits of what a capability allows; `admin` lists the blocks of a node and names no block. */
 export const CAPABILITY_MODE = { read: 1, write: 2, both: 3, admin: 4 } as const
@@ -33,12 +36,16 @@ export interface CapabilityDemand {
   readonly mode: number
   readonly nowSeconds: number
   readonly epochMin: number
+  /** Where a write is to be forwarded: members of the minted chain, in its order. Any may be left out. */
+  readonly chain?: readonly DatanodeAddress[] | undefined
 }
 
 export const CAPABILITY_KEY_BYTES = 32
 const VERSION = 1
 const FIXED_BYTES = 36
 const PRINCIPAL_BYTES_MAX = 1024
+const MEMBER_BYTES = 16
+const MESSAGE_BYTES_MAX = FIXED_BYTES + PRINCIPAL_BYTES_MAX + REPLICATION_MAX * MEMBER_BYTES
 const MAC_BYTES = 32
 const HASH_BLOCK_BYTES = 64
 
@@ -54,10 +61,20 @@ interface Pads {
 // Two one-shot hashes over prepared pads take 2 us where createHmac takes 13.
 const padsByKey = new WeakMap<Uint8Array, Pads>()
 
-/** Encodes and signs. Keep `key` in one object: what is prepared for it is found again by identity. */
-export function mintCapability(key: Uint8Array, fields: CapabilityFields): Buffer {
+/**
+ * Encodes and signs. `chain`: the members behind the first, for a write. Keep `key` in one object: what is
+ * prepared for it is found again by identity.
+ */
+export function mintCapability(
+  key: Uint8Array,
+  fields: CapabilityFields,
+  chain: readonly DatanodeAddress[] = [],
+): Buffer {
+  assert(chain.length <= REPLICATION_MAX, 'a chain is no longer than the highest replication')
   const pads = padsOf(key)
-  const messageBytes = writeFields(pads.inner, fields)
+  let messageBytes = writeFields(pads.inner, fields)
+  for (const member of chain)
+    messageBytes += digestOf(member).copy(pads.inner, HASH_BLOCK_BYTES + messageBytes)
   const minted = Buffer.allocUnsafe(messageBytes + MAC_BYTES)
   pads.inner.copy(minted, 0, HASH_BLOCK_BYTES, HASH_BLOCK_BYTES + messageBytes)
   sign(pads, messageBytes).copy(minted, messageBytes)
@@ -71,7 +88,7 @@ export function checkCapability(
   demand: CapabilityDemand,
 ): CapabilityFields {
   const messageBytes = bytes.length - MAC_BYTES
-  if (messageBytes < FIXED_BYTES || messageBytes > FIXED_BYTES + PRINCIPAL_BYTES_MAX) {
+  if (messageBytes < FIXED_BYTES || messageBytes > MESSAGE_BYTES_MAX) {
     throw refused('it has the wrong size')
   }
   const pads = padsOf(key)
@@ -85,7 +102,27 @@ export function checkCapability(
   if ((fields.mode & demand.mode) !== demand.mode) throw refused('it does not allow this')
   if (fields.blockId !== demand.blockId) throw refused('it is for another block')
   if (fields.generation !== demand.generation) throw refused('it is for another generation of the block')
+  if (demand.chain !== undefined) {
+    requireChain(
+      bytes.subarray(FIXED_BYTES + Buffer.byteLength(fields.principal), messageBytes),
+      demand.chain,
+    )
+  }
   return fields
+}
+
+function requireChain(digests: Uint8Array, chain: readonly DatanodeAddress[]): void {
+  let at = 0
+  for (const member of chain) {
+    const digest = digestOf(member)
+    while (at < digests.length && !digest.equals(digests.subarray(at, at + MEMBER_BYTES))) at += MEMBER_BYTES
+    if (at >= digests.length) throw refused('it is for another chain of datanodes')
+    at += MEMBER_BYTES
+  }
+}
+
+function digestOf({ nodeId, host, port }: DatanodeAddress): Buffer {
+  return hash('sha256', JSON.stringify([nodeId, host, port]), 'buffer').subarray(0, MEMBER_BYTES)
 }
 
 function writeFields(inner: Buffer, fields: CapabilityFields): number {
@@ -107,7 +144,7 @@ function writeFields(inner: Buffer, fields: CapabilityFields): number {
 function readFields(bytes: Uint8Array, messageBytes: number): CapabilityFields {
   const message = Buffer.from(bytes.buffer, bytes.byteOffset, messageBytes)
   const principalBytes = message.readUInt16LE(2)
-  if (message.readUInt8(0) !== VERSION || principalBytes !== messageBytes - FIXED_BYTES) {
+  if (message.readUInt8(0) !== VERSION || principalBytes > messageBytes - FIXED_BYTES) {
     throw refused('its form is unknown')
   }
   return {
@@ -117,7 +154,7 @@ function readFields(bytes: Uint8Array, messageBytes: number): CapabilityFields {
     blockId: message.readDoubleLE(12),
     generation: message.readDoubleLE(20),
     expirySeconds: message.readDoubleLE(28),
-    principal: message.toString('utf8', FIXED_BYTES),
+    principal: message.toString('utf8', FIXED_BYTES, FIXED_BYTES + principalBytes),
   }
 }
 
@@ -132,7 +169,7 @@ function padsOf(key: Uint8Array): Pads {
   if (known !== undefined) return known
   assert(key.length === CAPABILITY_KEY_BYTES, `a capability key of ${key.length} bytes`)
   const pads: Pads = {
-    inner: Buffer.alloc(HASH_BLOCK_BYTES + FIXED_BYTES + PRINCIPAL_BYTES_MAX, 0),
+    inner: Buffer.alloc(HASH_BLOCK_BYTES + MESSAGE_BYTES_MAX, 0),
     outer: Buffer.alloc(HASH_BLOCK_BYTES + MAC_BYTES, 0),
   }
   for (let i = 0; i < HASH_BLOCK_BYTES; i++) {

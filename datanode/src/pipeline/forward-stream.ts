@@ -112,8 +112,9 @@ export class ForwardStream implements ChannelHandler {
     if (kind === BLOCK_FRAME.failure) return this.#end(failureOf(head))
     const opening = this.#opening
     if (kind === BLOCK_FRAME.ready && opening !== undefined) {
-      this.#opening = undefined
+      // Forgotten only once it is settled: if the answer is malformed, `#end` must find who waits.
       opening.resolve(ready.decode(head))
+      this.#opening = undefined
       return
     }
     const { length } = progress.decode(head)
@@ -135,8 +136,9 @@ export class ForwardStream implements ChannelHandler {
   }
 
   #answered(kind: number): void {
-    const waiter = this.#waiters.shift()
+    const [waiter] = this.#waiters
     if (waiter?.kind !== kind) throw new FsError('BAD_FRAME', `frame kind ${kind} answers nothing`)
+    this.#waiters.shift()
     waiter.resolve()
   }
 

@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { type AddressInfo, createServer } from 'node:net'
+import { BLOCK_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { BLOCK_FRAME, packet, progress, ready } from '@hopbine/common/protocol/block.ts'
 import type { DatanodeAddress } from '@hopbine/common/protocol/types.ts'
 import { BlockChannel } from '@hopbine/common/rpc/block-channel.ts'
 import { chunkCrcs } from '@hopbine/common/wire/chunk-crc.ts'
-import { nothing } from '@hopbine/common/wire/codec.ts'
+import { nothing, u32 } from '@hopbine/common/wire/codec.ts'
 import t, { type Test } from 'tap'
 import { TempDatanode, until } from '../testing/temp-datanode.ts'
 
@@ -238,15 +239,20 @@ t.test('a writer that goes while its chain owes a sync leaves the block to the n
   await head.datanode.stop()
 })
 
-/** Takes a block and never answers anything but `ready`. */
-async function silentMember(t: Test): Promise<{ member: DatanodeAddress; kinds: number[] }> {
+/** Takes a block and never answers anything but `ready`, or nonsense to the frame kind `garbles`. */
+async function silentMember(
+  t: Test,
+  garbles?: number,
+): Promise<{ member: DatanodeAddress; kinds: number[] }> {
   const kinds: number[] = []
   const server = createServer({ pauseOnConnect: true }, socket => {
     const channel = BlockChannel.accept(socket, {
       frame: (kind, request, _head, dataBytes) => {
         kinds.push(kind)
         const answer = { length: 0, tailCrc: 0, sealed: false }
-        if (kind === BLOCK_FRAME.write) channel.send(BLOCK_FRAME.ready, request, ready, answer)
+        if (kind === garbles && kind === BLOCK_FRAME.write) channel.send(BLOCK_FRAME.ready, request, u32, 999)
+        else if (kind === garbles) channel.send(BLOCK_FRAME.sealed, request, progress, answer)
+        else if (kind === BLOCK_FRAME.write) channel.send(BLOCK_FRAME.ready, request, ready, answer)
         return dataBytes > 0 ? Buffer.alloc(dataBytes) : undefined
       },
       landed: () => undefined,
@@ -380,4 +386,47 @@ t.test('packets and their sync along a chain are on every disk when it is answer
     }
   }
   writer.close()
+})
+
+t.test('a write is forwarded only to members that its capability names', async t => {
+  const head = await TempDatanode.start(t)
+  const [{ member: second }, { member: third }] = [await silentMember(t), await silentMember(t)]
+  const block = head.namenode.locate(3400, [head.member, second, third])
+  const peer = await head.peer()
+  const open = (chain: DatanodeAddress[]) => peer.open({ ...block, members: [head.member, ...chain] }, 0)
+  for (const chain of [
+    [{ ...second, host: 'a\0b' }],
+    [{ ...second, port: 1 }],
+    [second, second],
+    [third, second],
+    [head.member],
+  ]) {
+    await t.rejects(open(chain), { code: 'BAD_CAPABILITY' })
+  }
+  await t.resolves(open([third]), 'a member may be left out')
+  peer.close()
+})
+
+t.test('a member that answers nonsense fails the write and leaves the block free', async t => {
+  const head = await TempDatanode.start(t)
+  for (const kind of [BLOCK_FRAME.write, BLOCK_FRAME.sync]) {
+    const { member } = await silentMember(t, kind)
+    const [peer, next] = [await head.peer(), await head.peer()]
+    const opened = peer.open(head.namenode.locate(3500, [head.member, member]), 0)
+    await t.rejects(
+      opened.then(() => peer.sync()),
+      { code: 'BAD_FRAME' },
+    )
+    await t.resolves(next.open(head.locate(3500), 0))
+    for (const one of [peer, next]) one.close()
+  }
+})
+
+t.test('a packet beyond the largest block is refused', async t => {
+  const temp = await TempDatanode.start(t)
+  const peer = await temp.peer()
+  await peer.open(temp.locate(3600), 0)
+  peer.say(BLOCK_FRAME.packet, packet, { offset: BLOCK_BYTES_MAX, crcs: [0] }, Buffer.alloc(1))
+  await t.rejects(peer.acknowledged(), { code: 'INVALID_ARGUMENT', message: /at most/ })
+  peer.close()
 })

@@ -4,6 +4,7 @@
  * the chain. It never acknowledges a byte that it, or a member behind it, has not verified and written.
  */
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import { BLOCK_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import {
   BLOCK_FRAME,
   FAILED_NODE,
@@ -12,7 +13,6 @@ import {
   ready,
   type writeRequest,
 } from '@hopbine/common/protocol/block.ts'
-import { CAPABILITY_MODE } from '@hopbine/common/protocol/capability.ts'
 import type { BlockChannel } from '@hopbine/common/rpc/block-channel.ts'
 import { chunkStart, chunksTouched, firstBadChunk } from '@hopbine/common/wire/chunk-crc.ts'
 import type { ValueOf } from '@hopbine/common/wire/codec.ts'
@@ -90,7 +90,6 @@ export class WriteRequest implements BlockClaim {
   }
 
   async #open(wanted: ValueOf<typeof writeRequest>): Promise<void> {
-    this.#service.authorize(wanted, CAPABILITY_MODE.write)
     const { store } = this.#service
     const name = { blockId: wanted.blockId, group: wanted.group }
     this.#blockId = name.blockId
@@ -225,8 +224,10 @@ export class WriteRequest implements BlockClaim {
 
   #packet(head: Reader, dataBytes: number): Uint8Array {
     const { offset, crcs } = packetHead.decode(head)
-    const chunks = chunksTouched(offset, dataBytes)
-    if (offset !== this.#received || dataBytes === 0 || crcs.length !== chunks) {
+    if (offset + dataBytes > BLOCK_BYTES_MAX) {
+      throw new FsError('INVALID_ARGUMENT', `a block has at most ${BLOCK_BYTES_MAX} bytes`)
+    }
+    if (offset !== this.#received || dataBytes === 0 || crcs.length !== chunksTouched(offset, dataBytes)) {
       throw new FsError('BAD_FRAME', 'a packet does not follow the one before it')
     }
     const memory = this.#service.store.buffers.take(dataBytes)

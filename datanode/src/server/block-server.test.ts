@@ -4,6 +4,7 @@ import { BLOCK_FRAME, encodePreface, readRequest } from '@hopbine/common/protoco
 import { CAPABILITY_MODE, mintCapability } from '@hopbine/common/protocol/capability.ts'
 import t from 'tap'
 import { TempDatanode, until } from '../testing/temp-datanode.ts'
+import { CONNECTIONS_MAX } from './block-server.ts'
 
 const MIB = 1024 * 1024
 
@@ -189,3 +190,15 @@ t.test('an admin capability lists the blocks in pages, in order of id', async t 
 function ended(socket: Socket): Promise<void> {
   return new Promise(resolve => socket.once('close', () => resolve()))
 }
+
+t.test('connections that show no capability make room for those that do', async t => {
+  const temp = await TempDatanode.start(t)
+  const block = await temp.hold(900, Buffer.alloc(10))
+  const early = await temp.peer()
+  await early.read(block)
+  const idle = []
+  for (let i = 0; i < CONNECTIONS_MAX; i++) idle.push(await temp.peer())
+  const late = await temp.peer()
+  for (const peer of [late, early]) t.equal((await peer.read(block)).length, 10)
+  for (const peer of [early, late, ...idle]) peer.close()
+})

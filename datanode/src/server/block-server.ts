@@ -9,14 +9,18 @@ import { BlockSession } from './block-session.ts'
 import type { BlockService } from './service.ts'
 
 /** Open connections; each holds at most about 4 MiB; more are told BUSY. */
-const CONNECTIONS_MAX = 1024
+export const CONNECTIONS_MAX = 1024
 /** A connection on which nothing moves is ended after so long, in milliseconds. */
 const SILENCE_MS = 10 * 60_000
+/** A connection must show a valid capability within so long, in milliseconds. */
+const ANONYMOUS_MS = 30_000
 
 export class BlockServer {
   readonly #service: BlockService
   readonly #listing: BlockListing
   readonly #channels = new Set<BlockChannel>()
+  /** Those that have shown no valid capability yet, oldest first, with their deadlines. */
+  readonly #anonymous = new Map<BlockChannel, NodeJS.Timeout>()
   readonly #servers: Server[] = []
 
   constructor(service: BlockService) {
@@ -53,10 +57,19 @@ export class BlockServer {
   }
 
   #accept(socket: Socket): void {
-    const session = new BlockSession(this.#service, this.#listing, () => this.#left(channel))
+    if (this.#channels.size >= CONNECTIONS_MAX) {
+      // A deadline alone would leave the port to whoever connects again fastest.
+      const [oldest] = this.#anonymous.keys()
+      oldest?.destroy()
+    }
+    const session = new BlockSession(this.#service, this.#listing, {
+      authorized: () => this.#endDeadline(channel),
+      closed: () => this.#left(channel),
+    })
     const channel = BlockChannel.accept(socket, session)
     session.attach(channel)
     this.#channels.add(channel)
+    this.#anonymous.set(channel, setTimeout(() => channel.destroy(), ANONYMOUS_MS).unref())
     this.#service.counters.connections.set(this.#channels.size)
     channel.limitSilence(SILENCE_MS)
     if (this.#channels.size > CONNECTIONS_MAX) {
@@ -64,7 +77,13 @@ export class BlockServer {
     }
   }
 
+  #endDeadline(channel: BlockChannel): void {
+    clearTimeout(this.#anonymous.get(channel))
+    this.#anonymous.delete(channel)
+  }
+
   #left(channel: BlockChannel): void {
+    this.#endDeadline(channel)
     this.#channels.delete(channel)
     this.#service.counters.connections.set(this.#channels.size)
   }

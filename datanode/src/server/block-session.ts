@@ -15,6 +15,7 @@ import {
   statRequest,
   writeRequest,
 } from '@hopbine/common/protocol/block.ts'
+import { CAPABILITY_MODE } from '@hopbine/common/protocol/capability.ts'
 import type { BlockChannel, ChannelHandler } from '@hopbine/common/rpc/block-channel.ts'
 import type { ValueOf } from '@hopbine/common/wire/codec.ts'
 import type { Reader } from '@hopbine/common/wire/reader.ts'
@@ -22,21 +23,27 @@ import { Writer } from '@hopbine/common/wire/writer.ts'
 import { WriteRequest } from '../pipeline/write-request.ts'
 import type { BlockListing } from './block-listing.ts'
 import { ReadRequest } from './read-request.ts'
-import type { BlockService } from './service.ts'
+import type { BlockRequest, BlockService } from './service.ts'
+
+export interface SessionEvents {
+  /** A request came with a valid capability. */
+  authorized(): void
+  closed(): void
+}
 
 export class BlockSession implements ChannelHandler {
   readonly #service: BlockService
   readonly #listing: BlockListing
-  readonly #onClosed: () => void
+  readonly #events: SessionEvents
   #channel: BlockChannel | undefined
   #write: WriteRequest | undefined
   #request = 0
   #isBusy = false
 
-  constructor(service: BlockService, listing: BlockListing, onClosed: () => void) {
+  constructor(service: BlockService, listing: BlockListing, events: SessionEvents) {
     this.#service = service
     this.#listing = listing
-    this.#onClosed = onClosed
+    this.#events = events
   }
 
   /** The channel that this session handles; frames come only after. */
@@ -62,16 +69,15 @@ export class BlockSession implements ChannelHandler {
   closed(): void {
     this.#write?.closed()
     this.#write = undefined
-    this.#onClosed()
+    this.#events.closed()
   }
 
   #begin(kind: number, request: number, head: Reader): void {
     const channel = this.#channel as BlockChannel
     if (kind === BLOCK_FRAME.read) {
-      const wanted = copied(readRequest.decode(head))
-      this.#run(request, new ReadRequest(this.#service, channel, request).serve(wanted))
+      this.#run(request, this.#read(channel, request, copied(readRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.write) {
-      this.#openWrite(channel, request, copied(writeRequest.decode(head)))
+      this.#run(request, this.#openWrite(channel, request, copied(writeRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.stat) {
       this.#run(request, this.#stat(channel, request, copied(statRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.list) {
@@ -81,16 +87,29 @@ export class BlockSession implements ChannelHandler {
     }
   }
 
-  #openWrite(channel: BlockChannel, request: number, wanted: ValueOf<typeof writeRequest>): void {
+  #authorize(wanted: BlockRequest, mode: number): void {
+    this.#service.authorize(wanted, mode)
+    this.#events.authorized()
+  }
+
+  async #read(channel: BlockChannel, request: number, wanted: ValueOf<typeof readRequest>): Promise<void> {
+    this.#authorize(wanted, CAPABILITY_MODE.read)
+    await new ReadRequest(this.#service, channel, request).serve(wanted)
+  }
+
+  async #openWrite(
+    channel: BlockChannel,
+    request: number,
+    wanted: ValueOf<typeof writeRequest>,
+  ): Promise<void> {
+    this.#authorize(wanted, CAPABILITY_MODE.write)
     const write = new WriteRequest(this.#service, channel, request, error => {
       this.#write = undefined
       if (error !== undefined) channel.failAndEnd(request, error)
     })
-    const opening = write.open(wanted).then(() => {
-      if (channel.isOpen) this.#write = write
-      else write.closed()
-    })
-    this.#run(request, opening)
+    await write.open(wanted)
+    if (channel.isOpen) this.#write = write
+    else write.closed()
   }
 
   /** Answers a failure, or frees the connection for the next request. */
@@ -104,7 +123,7 @@ export class BlockSession implements ChannelHandler {
   }
 
   async #stat(channel: BlockChannel, request: number, wanted: ValueOf<typeof statRequest>): Promise<void> {
-    this.#service.authorize(wanted, 0)
+    this.#authorize(wanted, 0)
     const { file, release } = await this.#service.store.use(wanted)
     const { length, syncedLength, generation, isSealed } = file
     release()
@@ -118,6 +137,7 @@ export class BlockSession implements ChannelHandler {
 
   async #list(channel: BlockChannel, request: number, wanted: ValueOf<typeof listRequest>): Promise<void> {
     this.#service.authorizeAdmin(wanted.capability)
+    this.#events.authorized()
     if (wanted.max < 1) throw new FsError('INVALID_ARGUMENT', 'a listing needs room for a block')
     const page = await this.#listing.page(wanted.after, Math.min(wanted.max, BLOCK_LIST_MAX))
     const writer = new Writer()

@@ -11,7 +11,6 @@ import {
   PACKET_BYTES_MAX,
   type readRequest,
 } from '@hopbine/common/protocol/block.ts'
-import { CAPABILITY_MODE } from '@hopbine/common/protocol/capability.ts'
 import type { BlockChannel } from '@hopbine/common/rpc/block-channel.ts'
 import { chunksTouched } from '@hopbine/common/wire/chunk-crc.ts'
 import type { ValueOf } from '@hopbine/common/wire/codec.ts'
@@ -43,7 +42,6 @@ export class ReadRequest {
 
   /** Resolves when everything has been given to the socket. Throws what the reader must be told. */
   async serve(wanted: ValueOf<typeof readRequest>): Promise<void> {
-    this.#service.authorize(wanted, CAPABILITY_MODE.read)
     const name = { blockId: wanted.blockId, group: wanted.group }
     const held = await this.#service.store.use(name)
     try {

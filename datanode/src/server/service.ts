@@ -10,6 +10,7 @@ import {
   checkCapability,
 } from '@hopbine/common/protocol/capability.ts'
 import type { ValidEpochs } from '@hopbine/common/protocol/revocations.ts'
+import type { DatanodeAddress } from '@hopbine/common/protocol/types.ts'
 import { projectOfUser } from '@hopbine/common/rpc/principal.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { BlockName } from '../store/layout.ts'
@@ -18,6 +19,8 @@ import type { DatanodeCounters } from './metrics.ts'
 /** A request that names a block and shows its right to it. */
 export interface BlockRequest {
   readonly capability: Uint8Array
+  /** Of a write: the members that it is forwarded to. */
+  readonly chain?: readonly DatanodeAddress[]
   readonly blockId: number
   readonly generation: number
   readonly group: number
@@ -70,7 +73,7 @@ export class BlockService {
 
   /** Throws BAD_CAPABILITY, or UNAVAILABLE while the namenode has not been met. */
   authorize(request: BlockRequest, mode: number): CapabilityFields {
-    const fields = this.#check(request.capability, request.blockId, request.generation, mode)
+    const fields = this.#check(request, mode)
     if (fields.group !== request.group) {
       throw new FsError('BAD_CAPABILITY', 'the block capability is refused: it is for another group')
     }
@@ -78,7 +81,7 @@ export class BlockService {
   }
 
   authorizeAdmin(capability: Uint8Array): CapabilityFields {
-    return this.#check(capability, 0, 0, CAPABILITY_MODE.admin)
+    return this.#check({ capability, blockId: 0, generation: 0, group: 0 }, CAPABILITY_MODE.admin)
   }
 
   /**
@@ -98,12 +101,13 @@ export class BlockService {
     return answer
   }
 
-  #check(capability: Uint8Array, blockId: number, generation: number, mode: number): CapabilityFields {
+  #check({ capability, blockId, generation, chain }: BlockRequest, mode: number): CapabilityFields {
     if (this.#key === undefined) throw new FsError('UNAVAILABLE', 'the datanode has not met its namenode yet')
     const demand = {
       blockId,
       generation,
       mode,
+      chain,
       nowSeconds: Math.floor(Date.now() / 1000),
       epochMin: this.#epochMin,
     }

@@ -130,17 +130,18 @@ export class Datanodes {
     return {
       ...block,
       members: members.map(({ nodeId, host, port }) => ({ nodeId, host, port })),
-      capability: this.#mint(block, mode, principal),
+      capability: this.#mint(block, mode, principal, mode === CAPABILITY_MODE.read ? [] : members.slice(1)),
     }
   }
 
-  #mint(block: typeof NO_BLOCK, mode: number, principal: string): Buffer {
-    return mintCapability(this.#key, {
+  #mint(block: typeof NO_BLOCK, mode: number, principal: string, chain: DatanodeRow[] = []): Buffer {
+    const fields = {
       ...block,
       mode,
       principal,
       expirySeconds: this.#clock.wall().seconds + Math.floor(CAPABILITY_MS / 1000),
       epoch: mode === CAPABILITY_MODE.read && projectOfUser(principal) !== 0 ? this.#epoch() : LASTING_EPOCH,
-    })
+    }
+    return mintCapability(this.#key, fields, chain)
   }
 }
