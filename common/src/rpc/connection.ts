@@ -4,6 +4,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import { codeOfWire, FsError, fromNodeError } from '../base/errors.ts'
+import { FRAME_BYTES_MAX } from '../base/limits.ts'
 import type { TlsDialer } from '../pki/credentials.ts'
 import type { Method } from '../protocol/method.ts'
 import { type HelloRequest, type HelloResponse, hello, ping } from '../protocol/session.ts'
@@ -217,9 +218,14 @@ export class Connection {
     writer.u32(options.behind ?? 0)
     try {
       method.request.encode(writer, request)
+      if (id !== 0 && writer.position - start - 4 > FRAME_BYTES_MAX) {
+        throw new FsError('FRAME_TOO_LARGE', `a request has at most ${FRAME_BYTES_MAX} bytes`)
+      }
     } catch (error) {
+      // Half a frame, or one that the server refuses, would end the other calls too.
       writer.rewind(start)
-      throw error
+      if (!(error instanceof RangeError)) throw error
+      throw new FsError('INVALID_ARGUMENT', `${method.name}: ${error.message}`, {}, { cause: error })
     }
     writer.patchU32(start, writer.position - start - 4)
   }
@@ -235,7 +241,7 @@ export class Connection {
     try {
       this.#cutter.push(chunk, reader => this.#frame(reader))
     } catch (error) {
-      this.close(error instanceof FsError ? error : new FsError('BAD_FRAME', String(error)))
+      this.close(asBadFrame(error))
     }
   }
 
@@ -255,8 +261,8 @@ export class Connection {
       if (kind === FRAME_KIND.failure) waiting.reject(decodeFailure(reader))
       else waiting.resolve(waiting.method.response.decode(reader))
     } catch (error) {
-      // The next frame is whole all the same, and at a door it is somebody else's.
-      waiting.reject(error instanceof FsError ? error : new FsError('BAD_FRAME', String(error)))
+      // The frame itself was whole, so the next one can be read.
+      waiting.reject(asBadFrame(error))
     }
   }
 
@@ -315,4 +321,8 @@ function asUnavailable(error: Error): FsError {
   const known = fromNodeError(error, 'connect')
   if (known instanceof FsError && known.code !== 'NOT_FOUND') return known
   return new FsError('UNAVAILABLE', `cannot reach the server: ${error.message}`, {}, { cause: error })
+}
+
+function asBadFrame(error: unknown): FsError {
+  return error instanceof FsError ? error : new FsError('BAD_FRAME', String(error))
 }

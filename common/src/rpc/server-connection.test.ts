@@ -4,12 +4,13 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { IN_FLIGHT_PER_CONNECTION_MAX, OUTGOING_BYTES_MAX } from '../base/limits.ts'
+import { FRAME_BYTES_MAX, IN_FLIGHT_PER_CONNECTION_MAX, OUTGOING_BYTES_MAX } from '../base/limits.ts'
 import { method } from '../protocol/method.ts'
 import { frameOf, RawClient, requestFrame } from '../testing/raw-client.ts'
-import { bytes, nothing, record } from '../wire/codec.ts'
+import { bytes, int, nothing, record, text } from '../wire/codec.ts'
+import { ACCOUNT_CONNECTIONS_MAX } from './account-connections.ts'
 import { Connection } from './connection.ts'
-import type { Principal } from './principal.ts'
+import { type Principal, principalOfPerson } from './principal.ts'
 import { RpcServer, type RpcService } from './server.ts'
 import type { RequestHeader, ServerConnection } from './server-connection.ts'
 
@@ -22,11 +23,13 @@ const ANSWER = { data: Buffer.alloc(ANSWER_BYTES, 7) }
 class Workshop implements RpcService {
   clusterId = 'c'
   dispatched = 0
+  answer = ANSWER
+  principal: Principal = { user: 'root', groups: ['root'], superuser: true }
   readonly waiting: (() => void)[] = []
   readonly reports: string[] = []
 
   authenticate(): Principal {
-    return { user: 'root', groups: ['root'], superuser: true }
+    return this.principal
   }
 
   index(): number {
@@ -43,7 +46,7 @@ class Workshop implements RpcService {
 
   dispatch(connection: ServerConnection, header: RequestHeader): void {
     this.dispatched += 1
-    if (header.method === big.id) return connection.respond(header, big.response, ANSWER)
+    if (header.method === big.id) return connection.respond(header, big.response, this.answer)
     const { id, method: number } = header
     this.waiting.push(() => {
       connection.respond({ id, method: number }, held.response, {})
@@ -164,7 +167,7 @@ t.test('a peer that goes away in the middle of anything is forgotten', async t =
   t.pass('answers for nobody are dropped')
 })
 
-t.test('an answer that cannot be read rejects its call and ends the connection', async t => {
+t.test('an answer to hello that cannot be read ends the connection', async t => {
   const path = join(mkdtempSync(join(tmpdir(), 'hopbine-rpc-')), 's')
   const liar = createServer(socket => {
     socket.on('data', () => {
@@ -182,7 +185,42 @@ t.test('an answer that cannot be read rejects its call and ends the connection',
   t.teardown(() => {
     liar.close()
   })
+  await t.rejects(connect(path), { code: 'BAD_FRAME' })
+})
+
+async function connect(path: string): Promise<Connection> {
   const greeting = { version: 1, versionOldest: 1, clientId: 'a'.repeat(32) }
   const events = { onClose: () => undefined, onPush: () => undefined }
-  await t.rejects(Connection.open({ path }, greeting, events), { code: 'BAD_FRAME' })
+  return (await Connection.open({ path }, greeting, events)).connection
+}
+
+t.test('a call that cannot be encoded, carried or decoded fails alone', async t => {
+  const { workshop, path } = await served(t)
+  const connection = await connect(path)
+  const bystander = connection.call(held, {})
+  const data = Buffer.alloc(FRAME_BYTES_MAX)
+  await t.rejects(connection.call({ ...big, request: text }, 'x'.repeat(70_000)), {
+    code: 'INVALID_ARGUMENT',
+  })
+  await t.rejects(connection.call({ ...big, request: bytes }, data), { code: 'FRAME_TOO_LARGE' })
+  await t.rejects(connection.call({ ...big, response: int }, {}), { code: 'BAD_FRAME' })
+  workshop.answer = { data }
+  await t.rejects(connection.call(big, {}), { code: 'FRAME_TOO_LARGE' })
+  for (const answer of workshop.waiting) answer()
+  await t.resolves(bystander)
+})
+
+t.test('an account has a bounded number of connections', async t => {
+  const { workshop, server, path } = await served(t)
+  const connectAs = (userId: number, projectId = 1): Promise<Connection> => {
+    workshop.principal = principalOfPerson({ userId, projectId, managed: false })
+    return connect(path)
+  }
+  const first = await connectAs(1)
+  for (let i = 1; i < ACCOUNT_CONNECTIONS_MAX; i++) await connectAs(1, i)
+  await t.rejects(connectAs(1), { code: 'BUSY' })
+  await t.resolves(connectAs(2))
+  first.close()
+  while (server.connections > ACCOUNT_CONNECTIONS_MAX) await pause(5)
+  await t.resolves(connectAs(1))
 })

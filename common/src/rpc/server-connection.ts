@@ -7,7 +7,7 @@
 import type { Socket } from 'node:net'
 import { assert } from '../base/assert.ts'
 import { ERRORS, FsError, isFsError } from '../base/errors.ts'
-import { IN_FLIGHT_PER_CONNECTION_MAX, OUTGOING_BYTES_MAX } from '../base/limits.ts'
+import { FRAME_BYTES_MAX, IN_FLIGHT_PER_CONNECTION_MAX, OUTGOING_BYTES_MAX } from '../base/limits.ts'
 import type { TlsPeer } from '../pki/credentials.ts'
 import { addPrincipal, hello, ping } from '../protocol/session.ts'
 import { failure } from '../protocol/types.ts'
@@ -16,6 +16,7 @@ import type { Codec, ValueOf } from '../wire/codec.ts'
 import { FRAME_KIND, FrameCutter, REQUEST_FLAG } from '../wire/frame.ts'
 import type { Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'
+import type { AccountConnections } from './account-connections.ts'
 import { actAs, type Principal, requireCall, sessionIdOf } from './principal.ts'
 import { sendGathered } from './send-gathered.ts'
 import type { AnswerGate, RpcService, Transport } from './server.ts'
@@ -51,6 +52,7 @@ export class ServerConnection {
   clientId = ''
   readonly #socket: Socket
   readonly #service: RpcService
+  readonly #accounts: AccountConnections
   readonly #cutter = new FrameCutter()
   #outgoing = new Writer()
   /** What was gathered and must not leave before the service has released it, in order. */
@@ -71,12 +73,14 @@ export class ServerConnection {
     socket: Socket,
     origin: { readonly transport: Transport; readonly peer: TlsPeer | undefined },
     service: RpcService,
+    accounts: AccountConnections,
     onClosed: () => void,
   ) {
     this.transport = origin.transport
     this.peer = origin.peer
     this.#socket = socket
     this.#service = service
+    this.#accounts = accounts
     this.#helloTimer = setTimeout(() => this.destroy(), HELLO_MS)
     this.#helloTimer.unref()
     socket.on('data', chunk => this.#receive(chunk))
@@ -103,7 +107,7 @@ export class ServerConnection {
   respondAtOnce<T>(header: { id: number; method: number }, codec: Codec<T>, value: T): void {
     const start = this.#begin(FRAME_KIND.response, header)
     codec.encode(this.#outgoing, value)
-    this.#end(start)
+    this.#end(start, header)
   }
 
   /** Sends what `body` writes as the payload; if it throws, nothing is sent. */
@@ -115,7 +119,7 @@ export class ServerConnection {
       this.#outgoing.rewind(start)
       throw error
     }
-    this.#end(start)
+    this.#end(start, header)
     this.#isUnconfirmed = true
   }
 
@@ -126,13 +130,13 @@ export class ServerConnection {
   respondEncoded(header: { id: number; method: number }, payload: Uint8Array, failed: boolean): void {
     const start = this.#begin(failed ? FRAME_KIND.failure : FRAME_KIND.response, header)
     this.#outgoing.raw(payload)
-    this.#end(start)
+    this.#end(start, header)
   }
 
   fail(header: { id: number; method: number }, error: FsError): void {
     const start = this.#begin(FRAME_KIND.failure, header)
     encodeFailure(this.#outgoing, error)
-    this.#end(start)
+    this.#end(start, header)
     this.#isUnconfirmed = true
   }
 
@@ -197,8 +201,12 @@ export class ServerConnection {
     return start
   }
 
-  /** Ends a frame that answers a request. */
-  #end(start: number): void {
+  /** Ends a frame that answers a request. One that is too large would cost the client its connection. */
+  #end(start: number, header: { id: number; method: number }): void {
+    if (this.#outgoing.position - start - 4 > FRAME_BYTES_MAX) {
+      this.#outgoing.rewind(start)
+      return this.fail(header, new FsError('FRAME_TOO_LARGE', 'the answer is too large: ask for less'))
+    }
     this.#seal(start)
     this.#inFlight -= 1
     assert(this.#inFlight >= 0, 'more answers than requests')
@@ -256,7 +264,8 @@ export class ServerConnection {
     if (this.#inFlight >= IN_FLIGHT_PER_CONNECTION_MAX) this.#pause()
     try {
       if (this.clientId === '' && this.#admits(method, id, reader)) return
-      if (this.clientId === '' || method === hello.id) return this.#hello(method, id, reader)
+      if (this.clientId === '') return this.#hello(method, id, reader)
+      if (method === hello.id) throw new FsError('INVALID_ARGUMENT', 'a connection says hello only once')
       const principal = this.#principals[handle]
       if (principal === undefined) throw new FsError('UNAUTHENTICATED', `unknown principal handle ${handle}`)
       requireCall(principal, method)
@@ -303,6 +312,7 @@ export class ServerConnection {
     }
     const own = this.#service.authenticate(request, this.transport, this.peer)
     const principal = request.actAs === undefined ? own : actAs(own, request.actAs)
+    if (own.person !== undefined) this.#accounts.add(own.person.userId, this.#socket)
     this.clientId = sessionIdOf(principal, request.clientId)
     this.#principals[0] = principal
     clearTimeout(this.#helloTimer)

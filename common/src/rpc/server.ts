@@ -8,6 +8,7 @@ import { type FsError, fromNodeError } from '../base/errors.ts'
 import type { TlsPeer } from '../pki/credentials.ts'
 import { type HelloRequest, PUSH, type ServerGroup, serverGroup } from '../protocol/session.ts'
 import type { Reader } from '../wire/reader.ts'
+import { AccountConnections } from './account-connections.ts'
 import type { Principal } from './principal.ts'
 import { type RequestHeader, ServerConnection } from './server-connection.ts'
 import { TlsAcceptor, type TlsServing } from './tls-acceptor.ts'
@@ -63,6 +64,7 @@ export class RpcServer {
   readonly #service: RpcService
   readonly #servers: Server[] = []
   readonly #connections = new Set<ServerConnection>()
+  readonly #accounts = new AccountConnections()
   #acceptor: TlsAcceptor | undefined
 
   constructor(service: RpcService) {
@@ -149,7 +151,13 @@ export class RpcServer {
       this.#connections.delete(connection)
       this.#service.closed(connection)
     }
-    const connection = new ServerConnection(socket, { transport, peer }, this.#service, onClosed)
+    const connection = new ServerConnection(
+      socket,
+      { transport, peer },
+      this.#service,
+      this.#accounts,
+      onClosed,
+    )
     this.#connections.add(connection)
     return connection
   }

@@ -1,5 +1,6 @@
 /** Writers and sessions that cache, over real connections and in real time. */
 import { isFsError } from '@hopbine/common/base/errors.ts'
+import { createAccount } from '@hopbine/common/protocol/accounts.ts'
 import {
   acknowledgeInvalidations,
   declareCaching,
@@ -8,10 +9,11 @@ import {
   invalidations,
 } from '@hopbine/common/protocol/cache-interest.ts'
 import * as rpc from '@hopbine/common/protocol/metadata.ts'
+import { createProject } from '@hopbine/common/protocol/projects.ts'
 import { PUSH } from '@hopbine/common/protocol/session.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import t from 'tap'
-import { INTEREST_MS } from './interests.ts'
+import { ACCOUNT_SESSIONS_MAX, INTEREST_MS } from './interests.ts'
 import { type Ending, ServedNamenode } from './testing/served-namenode.ts'
 
 const MODE = 0o755
@@ -208,3 +210,23 @@ t.test(
     )
   },
 )
+
+t.test('one account cannot take all caching sessions', async t => {
+  const served = await ServedNamenode.start(t)
+  const operator = served.client()
+  const account = await operator.call(createAccount, {
+    ...createAccount.request.missing,
+    name: 'eve',
+    email: 'eve@example.org',
+  })
+  const project = await operator.call(createProject, { name: 'p', description: '', owner: 'eve' })
+  const actAs = {
+    user: 'eve',
+    groups: [],
+    person: { userId: account.id, projectId: project.id, managed: false },
+  }
+  const declare = () => served.client({ actAs, retryMs: 0 }).call(declareCaching, { caching: true })
+  for (let i = 0; i < ACCOUNT_SESSIONS_MAX; i++) await declare()
+  await t.rejects(declare(), { code: 'BUSY' })
+  await t.resolves(operator.call(declareCaching, { caching: true }))
+})

@@ -38,6 +38,8 @@ import { visibleItems } from './tenant-sessions.ts'
 export const INTEREST_MS = CACHE_MS + CACHE_DRIFT_MS
 /** Sessions that may cache at a time; more: BUSY. */
 const SESSIONS_MAX = 1024
+/** Those of one account, including the ones that are remembered after their connection has gone. */
+export const ACCOUNT_SESSIONS_MAX = 128
 
 export interface CachingSession {
   readonly clientId: string
@@ -139,6 +141,15 @@ export class Interests {
     }
     if (known === undefined && this.#sessions.size >= SESSIONS_MAX) {
       throw new FsError('BUSY', `${SESSIONS_MAX} sessions have caches`)
+    }
+    if (known === undefined && person !== undefined) {
+      const own = [...this.#sessions.values()].filter(other => other.person?.userId === person.userId)
+      if (own.length >= ACCOUNT_SESSIONS_MAX) {
+        throw new FsError(
+          'BUSY',
+          `this account has ${ACCOUNT_SESSIONS_MAX} sessions with caches: unmount some`,
+        )
+      }
     }
     const marked = this.#mark.set()
     const nowMs = this.#host.clock.monotonicMs()

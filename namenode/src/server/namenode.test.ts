@@ -122,13 +122,12 @@ t.test('refusals that quote what they were given stay within a message', async t
   t.ok((await served.client().call(rpc.stat, { path: '/', followLast: true })).status, 'the log replays')
 })
 
-t.test('hello may come again and changes who speaks', async t => {
+t.test('a second hello is refused and changes nothing', async t => {
   const served = await ServedNamenode.start(t)
   const { connection } = await open(t, { path: served.socketPath })
-  await connection.call(hello, { ...GREETING, actAs: { user: 'ada', groups: ['ada'] } })
-  await t.rejects(connection.call(rpc.mkdir, mkdirOf('/a'), write(1)), { code: 'ACCESS_DENIED' })
-  await t.rejects(connection.call(hello, { ...GREETING, version: 0 }), { code: 'VERSION_MISMATCH' })
-  t.ok(await connection.call(rpc.stat, { path: '/', followLast: true }))
+  const again = { ...GREETING, clientId: 'b'.repeat(32), actAs: { user: 'ada', groups: ['ada'] } }
+  await t.rejects(connection.call(hello, again), { code: 'INVALID_ARGUMENT' })
+  await t.resolves(connection.call(rpc.mkdir, mkdirOf('/a'), write(1)))
 })
 
 t.test('status tells what there is', async t => {
