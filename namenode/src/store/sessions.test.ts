@@ -1,4 +1,9 @@
+import { FsError } from '@hopbine/common/base/errors.ts'
+import { decodeFailure } from '@hopbine/common/rpc/connection.ts'
+import { encodeFailure } from '@hopbine/common/rpc/server-connection.ts'
 import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
+import { Reader } from '@hopbine/common/wire/reader.ts'
+import { Writer } from '@hopbine/common/wire/writer.ts'
 import fc from 'fast-check'
 import t from 'tap'
 import { FIRST_STATE } from '../testing/test-replica.ts'
@@ -122,4 +127,17 @@ t.test('any history is the same after a restart', async t => {
     }
   })
   t.doesNotThrow(() => fc.assert(property, randomRuns(150)))
+})
+
+t.test('long failures that pile up are kept short, and none is forgotten', async t => {
+  const sessions = new Sessions(open())
+  const path = 'x'.repeat(8000)
+  const writer = new Writer()
+  encodeFailure(writer, new FsError('NAME_TOO_LONG', path, { path, inodeId: 7 }))
+  const payload = writer.copy()
+  for (let i = 1; i <= 100; i++) sessions.record(A, i, i - 1, 10, { failed: true, payload })
+  t.equal(sessions.recorded(A, 1)?.payload, payload)
+  const last = Buffer.from(sessions.recorded(A, 100)?.payload ?? [])
+  t.ok(last.length < 256)
+  t.match(decodeFailure(new Reader(last)), { code: 'NAME_TOO_LONG', details: { inodeId: 7 } })
 })

@@ -4,11 +4,22 @@
  */
 
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { failure } from '@hopbine/common/protocol/types.ts'
+import { Reader } from '@hopbine/common/wire/reader.ts'
+import { Writer } from '@hopbine/common/wire/writer.ts'
 import { pack, unpack } from 'msgpackr'
 import type { Db } from './database.ts'
 
 /** Answers kept per session; a client that has more writes unanswered gets SESSION_EXPIRED on a retry. */
 const REPLIES_MAX = 8192
+/**
+ * Failures quote their requests, so a client chooses their size. Once a session keeps so many answers, a
+ * failure of more bytes is kept with only the start of its message. Forgetting answers by size instead would
+ * raise the floor over writes that still wait.
+ */
+const WHOLE_REPLIES_MAX = 32
+const FAILURE_BYTES_MAX = 256
+const SHORT_MESSAGE_CHARACTERS = 64
 
 export interface Reply {
   readonly failed: boolean
@@ -85,7 +96,7 @@ export class Sessions {
   record(clientId: string, sequence: number, behind: number, seconds: number, reply: Reply): void {
     const session = this.#open(clientId)
     session.lastSeconds = seconds
-    session.replies.set(sequence, reply)
+    session.replies.set(sequence, session.replies.size < WHOLE_REPLIES_MAX ? reply : shortened(reply))
     const floor = Math.max(session.floor, sequence - behind - 1)
     if (floor > session.floor) {
       session.floor = floor
@@ -220,4 +231,17 @@ export class Sessions {
     session.dirty = true
     this.#dirty.push(session)
   }
+}
+
+/** A long failure keeps its code and its numbers; any other answer stays as it is. */
+function shortened(reply: Reply): Reply {
+  if (!reply.failed || reply.payload.length <= FAILURE_BYTES_MAX) return reply
+  const { code, message, details } = failure.decode(new Reader(Buffer.from(reply.payload)))
+  const writer = new Writer(FAILURE_BYTES_MAX)
+  failure.encode(writer, {
+    code,
+    message: `${message.slice(0, SHORT_MESSAGE_CHARACTERS)}…`,
+    details: details.filter(({ text }) => text === undefined),
+  })
+  return { failed: true, payload: writer.view() }
 }
