@@ -150,6 +150,17 @@ export class ProcessCluster {
     await this.#roles.get(role)?.end(signal)
   }
 
+  /**
+   * Kills a server and starts it again, for a caller that is writing files on a mount. The successor is
+   * forked first: a fork closes its copies of those files, which waits for the server.
+   */
+  async killAndStart(role: string): Promise<void> {
+    const wait = 'while kill -0 "$0" 2>/dev/null; do sleep 0.05; done; exec "$@"'
+    const prefix = ['bash', '-c', wait, String(this.pidOf(role))]
+    await Promise.all([this.#startRole({ ...this.#specOf(role), prefix }), this.end(role, 'SIGKILL')])
+    await this.#writeUp()
+  }
+
   /** Stops one server where it is, or lets it go on. */
   signal(role: string, signal: 'SIGSTOP' | 'SIGCONT'): void {
     if (!this.isOwn) throw new BenchError('a Hopbine that was not started here is not stopped here')

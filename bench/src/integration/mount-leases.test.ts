@@ -283,8 +283,7 @@ t.test('a namenode that is killed under load comes back, and the queue goes on',
   })()
   await until('some files', () => written > 100)
   const { lost } = await leasesOf(one)
-  await cluster.end('namenode', 'SIGKILL')
-  await cluster.startAgain('namenode')
+  await cluster.killAndStart('namenode')
   await writing
   const names = await fs.readdir(two.path('restarted'))
   t.equal(names.length, 1500)

@@ -128,8 +128,7 @@ class MixedRun {
     for (let kill = 0; kill < kills; kill++) {
       for (const role of ['namenode', `datanode-${1 + (kill % DATANODES)}`]) {
         await sleep(SERVER_LIFE_MS * (0.5 + this.#random.fraction()))
-        await cluster.end(role, 'SIGKILL')
-        await cluster.startAgain(role)
+        await cluster.killAndStart(role)
         // Outages in a row would add up to more than the time-out of one call.
         await Promise.all(this.#workers.map(worker => worker.untilNextStep()))
       }
