@@ -60,6 +60,10 @@ export const REPLICATION_MAX = 16
 export const REPLICATION_DEFAULT = 1
 /** A file's size in bytes; larger: INVALID_ARGUMENT. */
 export const FILE_BYTES_MAX = 2 ** 52
+/** Sizes times copies of all files of a shard, holes included: totals stay exact numbers. More: NO_SPACE. */
+export const SHARD_BYTES_MAX = 2 ** 53 - 2 ** 46
+/** Levels below the root in which people change anything; deeper: NAME_TOO_LONG. */
+export const PROJECT_DEPTH_MAX = 128
 /** Bytes covered by one CRC32C on a datanode's disk and on the block wire. */
 export const CHECKSUM_CHUNK_BYTES = 64 * 1024
 /** A write lease may be taken over by another client when its holder was silent so long, in milliseconds. */

@@ -12,7 +12,7 @@ import { ENTRY_FLAG, LINK_KIND } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { datasetOfInode, projectSlotOf } from './project-tree.ts'
-import { requireRoom } from './quota.ts'
+import { requireCountable, requireRoom } from './quota.ts'
 
 /**
  * A name that is no directory: the inode behind it, and the row of the name itself where that is another
@@ -60,6 +60,7 @@ export function requireRoomForBytes(tx: Tx, row: EntryRow, diskBytes: number): v
   if (diskBytes <= 0) return
   if (row.flags & ENTRY_FLAG.ofDataset) return requireRoomInProject(tx, row, diskBytes)
   if (row.nlink <= 1) return requireRoom(tx, tx.directories.slotOf(row.parentId), 0, diskBytes)
+  requireCountable(tx, diskBytes * row.nlink)
   const { parent } = tx.directories
   const names = new Map<number, number>()
   for (const { parentId } of placesOf(tx, row)) {

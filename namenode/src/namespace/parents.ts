@@ -40,7 +40,11 @@ export function missingParents(tx: Tx, caller: Caller, path: string): Missing {
     requireDirectoryAccess(tx, caller, parent, EXECUTE)
     const name = components[depth] as string
     const next = step(tx, caller, parent, name, () => `${base}/${components.slice(0, depth + 1).join('/')}`)
-    if (next < 0) return { parent, names: components.slice(depth, -1), last: components.at(-1) as string }
+    if (next < 0) {
+      const names = components.slice(depth, -1)
+      caller.tenant?.requireShallow(parent, names.length)
+      return { parent, names, last: components.at(-1) as string }
+    }
     parent = next
   }
   requireDirectoryAccess(tx, caller, parent, EXECUTE)

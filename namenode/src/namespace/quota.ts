@@ -4,12 +4,17 @@
  */
 
 import { FsError } from '@hopbine/common/base/errors.ts'
-import { ORPHAN_INODE } from '@hopbine/common/base/ids.ts'
+import { ORPHAN_INODE, RECLAIM_INODE, ROOT_INODE } from '@hopbine/common/base/ids.ts'
+import { SHARD_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { NO_QUOTA } from '../store/directory-table.ts'
 import type { Room } from '../store/quota-reserves.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
 import type { Tx } from '../store/tx.ts'
 import { leasesWithin } from './directory-leases.ts'
+
+/** Every inode lies below one of these. */
+const TOPS = [ROOT_INODE, ORPHAN_INODE, RECLAIM_INODE]
+const NOTHING: Room = { names: 0, diskBytes: 0 }
 
 /**
  * Throws unless `names` and `diskBytes` more fit under `slot` and everything above it, up to but without
@@ -23,6 +28,16 @@ export function requireRoom(tx: Tx, slot: number, names: number, diskBytes: numb
     if (names > 0 && nameQuota[at] !== NO_QUOTA) requireNames(tx, at, names)
     if (diskBytes > 0 && spaceQuota[at] !== NO_QUOTA) requireSpace(tx, at, diskBytes)
   }
+  if (until < 0) requireCountable(tx, diskBytes)
+}
+
+/** Sparse files cost nothing, and a few of them would take the totals beyond what a number holds. */
+export function requireCountable({ directories }: Tx, diskBytes: number): void {
+  if (diskBytes <= 0) return
+  let total = diskBytes
+  for (const top of TOPS) total += directories.diskBytes[directories.slotOf(top)] as number
+  if (total > SHARD_BYTES_MAX)
+    throw new FsError('NO_SPACE', `the sizes of all files together are at most ${SHARD_BYTES_MAX} bytes`)
 }
 
 /** The caller waits until no directory at or below this one is leased. */
@@ -52,16 +67,25 @@ export function roomLeft(tx: Tx, slot: number): Room {
 
 /** Names that count against a directory's quota: all below it, and itself. */
 export function namesUsed(tx: Tx, slot: number): number {
-  return (tx.directories.files[slot] as number) + (tx.directories.directories[slot] as number) + 1
+  return (
+    (tx.directories.files[slot] as number) +
+    (tx.directories.directories[slot] as number) +
+    1 +
+    unnamedOf(tx, slot).names
+  )
 }
 
-/** Bytes that count against a directory's quota: for a project also its open files without a name. */
+/** Bytes that count against a directory's quota. */
 export function bytesUsed(tx: Tx, slot: number): number {
-  const { id, flags, diskBytes, children } = tx.directories
-  const mayHaveOrphans =
-    (flags[slot] as number) & ENTRY_FLAG.project && children[tx.directories.slotOf(ORPHAN_INODE)] !== 0
-  const unnamed = mayHaveOrphans ? tx.tenancy.orphans.bytesOfProject.get(id[slot] as number) : 0
-  return (diskBytes[slot] as number) + (unnamed ?? 0)
+  return (tx.directories.diskBytes[slot] as number) + unnamedOf(tx, slot).diskBytes
+}
+
+/** A project's quotas also count its open files without a name. */
+function unnamedOf(tx: Tx, slot: number): Room {
+  const { id, flags, children } = tx.directories
+  const isProject = ((flags[slot] as number) & ENTRY_FLAG.project) !== 0
+  if (!isProject || children[tx.directories.slotOf(ORPHAN_INODE)] === 0) return NOTHING
+  return tx.tenancy.orphans.ofProject.get(id[slot] as number) ?? NOTHING
 }
 
 function requireNames(tx: Tx, slot: number, names: number): void {

@@ -151,6 +151,7 @@ function walkPastOther(tx: Tx, caller: Caller, slot: number, path: string, start
 }
 
 function follow(tx: Tx, caller: Caller, slot: number, target: string): Place {
+  caller.tenant?.countHop()
   const from = target.startsWith('/') ? tx.directories.slotOf(ROOT_INODE) : slot
   return confined(caller, slot, walkComponents(tx, caller, from, splitTarget(target)))
 }
@@ -192,6 +193,7 @@ function walkComponents(tx: Tx, caller: Caller, from: number, components: string
     if (row === undefined) throw notFound(name)
     if (row.kind !== KIND.symlink) throw new FsError('NOT_A_DIRECTORY', `${name} is not a directory`)
     if (++hops > SYMLINK_HOPS_MAX) throw new FsError('SYMLINK_LOOP')
+    caller.tenant?.countHop()
     if (linkedFrom < 0) linkedFrom = slot
     const target = row.target as string
     if (target.startsWith('/')) slot = tx.directories.slotOf(ROOT_INODE)

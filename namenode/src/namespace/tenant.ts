@@ -3,8 +3,10 @@
  * Everything is read from members, datasets and shares as they are now. What they may not see answers
  * exactly like what is not there.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { ROOT_INODE } from '@hopbine/common/base/ids.ts'
+import { PROJECT_DEPTH_MAX, SYMLINK_HOPS_MAX } from '@hopbine/common/base/limits.ts'
 import { type Role, SHARED_DATASETS } from '@hopbine/common/protocol/projects.ts'
 import type { Person } from '@hopbine/common/protocol/session.ts'
 import { type FileStatus, KIND } from '@hopbine/common/protocol/types.ts'
@@ -23,6 +25,8 @@ import {
 } from './project-tree.ts'
 import { Refusal } from './refusal.ts'
 
+/** A call walks two paths, or one twice. */
+const HOPS_PER_CALL_MAX = 2 * SYMLINK_HOPS_MAX
 const READ_BITS = 0o444
 const WRITE_BITS = 0o222
 const NOT_SHARED = 'it is not shared with the project in use'
@@ -34,6 +38,7 @@ export class Tenant {
   readonly #role: Role | undefined
   /** Most calls ask about one dataset, several times. */
   #last: Standing | undefined
+  #hops = 0
 
   constructor(tx: Tx, person: Person) {
     this.#tx = tx
@@ -94,6 +99,22 @@ export class Tenant {
   requireDirectory(slot: number, wanted: number): void {
     if ((wanted & WRITE) === 0) return
     this.require(datasetAbove(this.#tx, slot), WRITE, () => this.#tx.directories.pathOf(slot))
+    this.requireShallow(slot, 0)
+  }
+
+  /** Each change costs its depth, on every replica. `more`: levels that are about to be made below. */
+  requireShallow(slot: number, more: number): void {
+    const { parent } = this.#tx.directories
+    for (let at = slot, depth = more; at >= 0; at = parent[at] as number, depth++) {
+      if (depth >= PROJECT_DEPTH_MAX)
+        throw new FsError('NAME_TOO_LONG', `a path in a project has at most ${PROJECT_DEPTH_MAX} names`)
+    }
+  }
+
+  /** Counts a symbolic link that is followed; links within the targets of links share the bound. */
+  countHop(): void {
+    this.#hops += 1
+    if (this.#hops > HOPS_PER_CALL_MAX) throw new FsError('SYMLINK_LOOP')
   }
 
   /** READ stands for content and extended attributes, WRITE for any change. */

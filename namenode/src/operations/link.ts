@@ -37,7 +37,7 @@ export const link = write({
     const datasetId = requireSameDataset(tx, row, place.parent)
     if (row.nlink > 0) requireSameRoot(tx, row, place.parent)
     // Its project counts a file without a name already.
-    requireRoom(tx, place.parent, 1, row.flags & ENTRY_FLAG.ofDataset ? 0 : row.size * row.replication)
+    if ((row.flags & ENTRY_FLAG.ofDataset) === 0) requireRoom(tx, place.parent, 1, row.size * row.replication)
     if (row.nlink === 0) return nameUnnamed(tx, context, row, place)
     if (datasetId !== 0) tx.tenancy.datasets.noteLink.run(datasetId)
     row.nlink += 1

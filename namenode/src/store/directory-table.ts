@@ -157,9 +157,9 @@ export class DirectoryTable {
   pathOf(slot: number): string {
     const names: string[] = []
     for (let at = slot; (this.parent[at] as number) >= 0; at = this.parent[at] as number) {
-      names.unshift(this.nameOf(at))
+      names.push(this.nameOf(at))
     }
-    return `/${names.join('/')}`
+    return `/${names.reverse().join('/')}`
   }
 
   /** Gives a directory another parent and name. Totals are the caller's. */

@@ -9,7 +9,7 @@ import { roleIn } from './authority.ts'
 
 /** Refusals of one account in one project that a minute's audit holds; the last one says that it is. */
 export const DENIALS_PER_MINUTE_MAX = 60
-/** Longer texts are cut. */
+/** Longer texts lose their middle: of a path the dataset and the name stay. */
 const TEXT_CHARACTERS_MAX = 4096
 
 export type AuditEntry = Pick<AuditRecord, 'action' | 'object'> &
@@ -90,6 +90,8 @@ function actorOf(tx: Tx, context: CommandContext, auditedIn: number): { principa
 }
 
 function cut(text: string): string {
+  const half = TEXT_CHARACTERS_MAX / 2
+  const kept = text.length > TEXT_CHARACTERS_MAX ? `${text.slice(0, half)}…${text.slice(-half)}` : text
   // Half a surrogate pair would be stored as something else than what was hashed.
-  return text.slice(0, TEXT_CHARACTERS_MAX).toWellFormed()
+  return kept.toWellFormed()
 }

@@ -29,6 +29,8 @@ import { plainRead, plainWrite, write } from '../operation.ts'
 
 /** Projects that somebody may make without an administrator. */
 const PROJECTS_PER_CREATOR_MAX = 100
+/** Until an administrator says otherwise: anybody may make a project, and nobody should fill the shard. */
+const PROJECT_BYTES_DEFAULT = 2 ** 40
 const BREAK_GLASS_MINUTES_MAX = 24 * 60
 
 const DEFAULT_DATASETS = [
@@ -59,7 +61,14 @@ const createProject = write({
     const parent = openProjects(tx, context, firstId, 1 + DEFAULT_DATASETS.length)
     const projectId = firstId + 1
     const maker = { ...context, user: name, groups: [name] }
-    addDirectory(tx, maker, parent, { id: projectId, name, mode: 0o550, flags: ENTRY_FLAG.project })
+    const slot = addDirectory(tx, maker, parent, {
+      id: projectId,
+      name,
+      mode: 0o550,
+      flags: ENTRY_FLAG.project,
+    })
+    tx.directories.spaceQuota[slot] = PROJECT_BYTES_DEFAULT
+    tx.directories.markDirty(slot)
     projects.insert.run(projectId, name, description, userId, context.seconds)
     ledger.open.run(projectId, hourOf(context.seconds))
     beginMembership(tx, context, projectId, userId, 'owner')

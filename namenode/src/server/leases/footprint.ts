@@ -70,9 +70,9 @@ export class Footprint {
 
   /** The directory and everything above it, outermost first. */
   #above(slot: number): void {
-    const parent = this.#tx.directories.parent[slot] as number
-    if (parent >= 0) this.#above(parent)
-    if (this.found.size === 0) this.#visit(slot)
+    const chain: number[] = []
+    for (let at = slot; at >= 0; at = this.#tx.directories.parent[at] as number) chain.push(at)
+    for (const at of chain.reverse()) if (this.found.size === 0) this.#visit(at)
   }
 
   #visit(slot: number): void {

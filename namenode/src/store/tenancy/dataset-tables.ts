@@ -150,13 +150,11 @@ export function datasetOrphanTable(db: Db) {
     datasetOf: db
       .prepare<[number], number>('SELECT dataset_id FROM dataset_orphan WHERE inode_id = ?')
       .pluck(),
-    /** Bytes with their copies. */
-    bytesOfProject: db
-      .prepare<[number], number>(
-        `SELECT total(size * replication) FROM dataset d JOIN dataset_orphan ON dataset_id = d.id
-         JOIN entry e ON e.id = inode_id WHERE project_id = ?`,
-      )
-      .pluck(),
+    ofProject: db.prepare<[number], { names: number; diskBytes: number }>(
+      `SELECT count(*) AS names, total(size * replication) AS diskBytes
+       FROM dataset d JOIN dataset_orphan ON dataset_id = d.id JOIN entry e ON e.id = inode_id
+       WHERE project_id = ?`,
+    ),
     insert: db.prepare<[inodeId: number, datasetId: number]>('INSERT INTO dataset_orphan VALUES (?, ?)'),
     delete: db.prepare<[number]>('DELETE FROM dataset_orphan WHERE inode_id = ?'),
   }
