@@ -1,11 +1,13 @@
 /** `hopbine mount`: makes a directory of Hopbine a directory of this machine, until it is unmounted. */
+
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import type { ConnectOptions } from '@hopbine/client/fs/options.ts'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { EXIT, UsageError } from '../exit.ts'
 import { homeOf, layoutOf } from '../home/layout.ts'
 import { defineCommand } from '../options/command.ts'
-import { homeOption, logFormatOption, logLevelOption } from '../options/common.ts'
+import { asOption, homeOption, logFormatOption, logLevelOption } from '../options/common.ts'
 import type { OptionRow, Values } from '../options/row.ts'
 
 const options = [
@@ -18,6 +20,13 @@ const options = [
     defaultNote: "the home's own",
     sentence: 'Unix socket of the namenode; of a group all, in their order.',
   },
+  {
+    name: 'project',
+    type: 'text',
+    value: 'NAME',
+    sentence: "Mount this project's datasets, with the rights of who is signed in.",
+  },
+  asOption,
   { name: 'detach', type: 'flag', sentence: 'Return once it is mounted and serve in the background.' },
   { name: 'read-only', type: 'flag', sentence: 'Refuse every change with EROFS.' },
   {
@@ -89,13 +98,13 @@ export const command = defineCommand({
   options,
   notes: [
     'PATH is a directory of Hopbine, / by default. Needs root; what is guaranteed stands in docs/posix.md.',
+    'With --project, PATH starts in the project. Under sudo, --allow-other lets in the user who called sudo.',
     'End it with Ctrl-C, umount DIR or hopbine umount DIR. A mount left by a crash is replaced.',
   ],
   async run({ values, positionals }) {
     const directory = resolve(positionals.at(-1) as string)
-    const path = positionals.length === 2 ? (positionals[0] as string) : '/'
-    if (!path.startsWith('/')) throw new UsageError(`PATH must be absolute, not ${JSON.stringify(path)}`)
     const layout = layoutOf(homeOf(values.home))
+    const { connect, path } = await sourceOf(values, layout.home, positionals.at(-2))
     const [passwdFile, groupFile] = [values['passwd-file'], values['group-file']].map(tableAt)
     if (values.detach) {
       const { startDetached } = await import('../mount/detach.ts')
@@ -114,11 +123,9 @@ export const command = defineCommand({
     return runMount(
       layout,
       {
-        connect:
-          values.socket.length === 0
-            ? { home: layout.home }
-            : { home: layout.home, socket: values.socket.map(path => resolve(path)) },
+        connect,
         path,
+        ownerUid: Number(process.env.SUDO_UID ?? 0),
         directory,
         readOnly: values['read-only'],
         allowOther: values['allow-other'],
@@ -136,6 +143,23 @@ export const command = defineCommand({
     )
   },
 })
+
+/** What is mounted, and as whom. */
+async function sourceOf(
+  { project, as, socket }: Values<typeof options>,
+  home: string,
+  path: string | undefined,
+): Promise<{ connect: ConnectOptions; path: string }> {
+  if (project !== undefined) {
+    const { projectConnection } = await import('../people/project-connection.ts')
+    const connect = await projectConnection({ home, as }, project)
+    return { connect, path: resolve(connect.homeDirectory, path ?? '.') }
+  }
+  if (path?.startsWith('/') === false)
+    throw new UsageError(`PATH must be absolute, not ${JSON.stringify(path)}`)
+  const connect = socket.length === 0 ? { home } : { home, socket: socket.map(file => resolve(file)) }
+  return { connect, path: path ?? '/' }
+}
 
 function tableAt(path: string | undefined): string | undefined {
   if (path === undefined) return undefined

@@ -22,7 +22,8 @@ export async function runMount(
       ...options,
       journal: leases === 'leases' ? newJournal(layout) : undefined,
       deadJournals: deadJournals(layout),
-      deadSessions: takeDeadSessions(layout),
+      // Only an operator's mount can end them.
+      deadSessions: options.connect.certificate === undefined ? takeDeadSessions(layout) : [],
     })
     const { path, readOnly } = options
     const { directory, clientId } = mount
