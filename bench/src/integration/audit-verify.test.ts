@@ -3,13 +3,12 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import { fileURLToPath } from 'node:url'
 import { createAccount } from '@hopbine/common/protocol/accounts.ts'
 import { createProject } from '@hopbine/common/protocol/projects.ts'
 import t from 'tap'
 import { bootInProcess } from '../cluster/in-process.ts'
+import { LAUNCHER } from './mounted.ts'
 
-const LAUNCHER = fileURLToPath(new URL('../../../scripts/hopbine', import.meta.url))
 const cluster = await bootInProcess({ datanodes: 0 })
 t.teardown(() => cluster.stop())
 const fs = await cluster.connect()

@@ -99,26 +99,8 @@ export class Workplace {
     return Buffer.from(await response.arrayBuffer())
   }
 
-  /** One chunk as flow.js sends it; by default the whole of a file. */
-  async sendChunk(directory: string, content: string, fields: Fields) {
-    const whole = {
-      flowIdentifier: 'id',
-      flowChunkNumber: 1,
-      flowTotalChunks: 1,
-      flowChunkSize: 1000,
-      flowTotalSize: content.length,
-    }
-    const form = new FormData()
-    for (const [name, value] of Object.entries({ ...whole, ...fields })) form.set(name, String(value))
-    form.set('file', new Blob([content]))
-    const encoded = new Response(form)
-    return this.hopsworks
-      .with(Object.fromEntries(encoded.headers))
-      .send(
-        'POST',
-        `/dataset/upload/${encodeURIComponent(directory)}`,
-        new Uint8Array(await encoded.arrayBuffer()),
-      )
+  sendChunk(directory: string, content: string, fields: Fields) {
+    return sendChunk(this.hopsworks, directory, content, fields)
   }
 
   /** Begins a tus upload. */
@@ -133,4 +115,26 @@ export class Workplace {
     }
     return this.api.with(headers).send<{ id: string }>('POST', '/uploads')
   }
+}
+
+/** One chunk as flow.js sends it; by default the whole of a file. */
+export async function sendChunk(project: RestClient, directory: string, content: string, fields: Fields) {
+  const whole = {
+    flowIdentifier: 'id',
+    flowChunkNumber: 1,
+    flowTotalChunks: 1,
+    flowChunkSize: 1000,
+    flowTotalSize: content.length,
+  }
+  const form = new FormData()
+  for (const [name, value] of Object.entries({ ...whole, ...fields })) form.set(name, String(value))
+  form.set('file', new Blob([content]))
+  const encoded = new Response(form)
+  return project
+    .with(Object.fromEntries(encoded.headers))
+    .send(
+      'POST',
+      `/dataset/upload/${encodeURIComponent(directory)}`,
+      new Uint8Array(await encoded.arrayBuffer()),
+    )
 }
