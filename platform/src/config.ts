@@ -11,8 +11,8 @@ export const LIMITS = {
   attemptsPerMinute: 60,
   /** Of a body that is read whole; a longer one gets 413. */
   bodyBytes: 256 * 1024,
-  /** Request line and headers; longer ones get 431. The longest path fits twice, percent-encoded. */
-  headerBytes: 32 * 1024,
+  /** Request line and headers; longer ones get 431. A path of any 4,096 characters fits, percent-encoded. */
+  headerBytes: 64 * 1024,
   /** For the TLS handshake, for the headers, and for a body that is read whole; then the connection ends. */
   arrivalMs: 20_000,
   /** A client that neither sends nor takes a byte for so long is cut off. */

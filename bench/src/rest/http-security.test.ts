@@ -156,10 +156,8 @@ t.test('SSRF and ReDoS: a schema makes the service neither fetch nor spin', asyn
 const LOGIN = 'POST /api/v1/auth/login HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n'
 
 t.test('header and body limits', async t => {
-  t.match(
-    await untilCutOff(platform.httpUrl, `${LOGIN}X: ${'x'.repeat(LIMITS.headerBytes)}`),
-    /^HTTP\/1.1 431/,
-  )
+  const { httpUrl } = await anotherService(t, { limits: { headerBytes: 1024 } })
+  t.match(await untilCutOff(httpUrl, `${LOGIN}X: ${'x'.repeat(1024)}`), /^HTTP\/1.1 431/)
   t.match(
     await untilCutOff(platform.httpUrl, `${LOGIN}Content-Length: ${LIMITS.bodyBytes + 1}\r\n\r\n`),
     /^HTTP\/1.1 413/,

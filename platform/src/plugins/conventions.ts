@@ -36,7 +36,13 @@ export function conventions(app: App): void {
 
 /** 405 for an address of the native API that takes only other methods. */
 function wrongMethod({ url, server }: FastifyRequest, reply: FastifyReply): Error | undefined {
-  const allowed = METHODS.filter(method => server.findRoute({ method, url }) !== null).join(', ')
+  const routes = METHODS.flatMap(method => {
+    const found = server.findRoute({ method, url })
+    return found === null ? [] : { method, parameters: Object.keys(found.params).length }
+  })
+  // As in OpenAPI, a literal segment wins over a parameter.
+  const fewest = Math.min(...routes.map(({ parameters }) => parameters))
+  const allowed = routes.flatMap(({ method, parameters }) => (parameters === fewest ? method : [])).join(', ')
   if (allowed === '' || !url.startsWith(API_PREFIX)) return undefined
   reply.header('allow', allowed)
   return Object.assign(new Error(`this address takes ${allowed}`), { statusCode: 405 })

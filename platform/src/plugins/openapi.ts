@@ -19,6 +19,7 @@ const Failure = Type.Object(
   { $id: 'Failure' },
 )
 const FAILURES = {
+  431: { type: 'null', description: 'The URL and the headers are too long.' },
   '4xx': { $ref: 'Failure#', description: 'Refused.' },
   '5xx': { $ref: 'Failure#', description: 'The service or the cluster has failed.' },
 }
