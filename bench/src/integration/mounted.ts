@@ -127,7 +127,10 @@ export class Mounted {
 
   /** Runs a program in the mount; rejects with what it said when it fails. */
   async run(program: string, ...args: string[]): Promise<string> {
-    const { stdout } = await runFile(program, args, { cwd: this.directory, maxBuffer: 64 * 1024 * 1024 })
+    // Not as `cwd`: starting it would block this process, in which the namenode may run.
+    const { stdout } = await runFile('env', ['-C', this.directory, program, ...args], {
+      maxBuffer: 64 * 1024 * 1024,
+    })
     return stdout
   }
 
