@@ -47,6 +47,8 @@ export interface CachingSession {
   readonly notes: InterestNotes
   /** Undefined while it is not connected. */
   connection: ServerConnection | undefined
+  /** Stops the timer that ends it after its connection is gone. */
+  cancelEnd?: () => void
   /** When it was told something last. */
   notedMs: number
   /** Pushes that it did not acknowledge yet. */
@@ -162,6 +164,7 @@ export class Interests {
       pushes: new Map(),
     }
     if (session.connection !== undefined) this.#byConnection.delete(session.connection)
+    session.cancelEnd?.()
     session.connection = connection
     this.#sessions.set(clientId, session)
     this.#byConnection.set(connection, session)
@@ -176,9 +179,7 @@ export class Interests {
     this.#byConnection.delete(connection)
     this.#toFlush.delete(connection)
     session.connection = undefined
-    this.#host.timers.after(INTEREST_MS, () => {
-      if (session.connection === undefined) this.#end(session)
-    })
+    session.cancelEnd = this.#host.timers.after(INTEREST_MS, () => this.#end(session))
   }
 
   acknowledge(connection: ServerConnection, numbers: readonly number[]): void {
@@ -323,6 +324,7 @@ export class Interests {
   }
 
   #end(session: CachingSession): void {
+    session.cancelEnd?.()
     this.#sessions.delete(session.clientId)
     if (session.connection !== undefined) this.#byConnection.delete(session.connection)
     for (const number of [...session.pushes.keys()]) this.#over(session, number)
