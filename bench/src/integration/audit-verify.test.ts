@@ -9,12 +9,12 @@ import t from 'tap'
 import { bootInProcess } from '../cluster/in-process.ts'
 import { LAUNCHER } from './mounted.ts'
 
-const cluster = await bootInProcess({ datanodes: 0 })
+const cluster = await bootInProcess()
 t.teardown(() => cluster.stop())
 const fs = await cluster.connect()
 for (const name of ['ada', 'bob', 'cy'])
   await fs.call(createAccount, { name, email: `${name}@example.org`, isAdmin: false })
-await fs.call(createProject, { name: 'lab', description: '', owner: 'ada' })
+const lab = await fs.call(createProject, { name: 'lab', description: '', owner: 'ada' })
 
 function admin(...words: string[]): Promise<{ code: unknown; out: string }> {
   return new Promise(resolve => {
@@ -64,4 +64,12 @@ t.test('flip, drop, reorder and truncation are each found', async t => {
     { code: 1, out: /written anew/ },
     'only an anchor shows a forged head',
   )
+})
+
+t.test('fsck checks the blocks of a project that is closed to operators', async t => {
+  await admin('break-glass', 'lab', '--minutes', '0')
+  await fs
+    .as({ userId: 1, projectId: lab.id, managed: false })
+    .writeFile('/Projects/lab/Logs/f', Buffer.alloc(100_000))
+  t.match(await admin('fsck'), { code: 0, out: /1 copies sound.*no problem/ })
 })

@@ -4,10 +4,7 @@
  * may hold one. It changes nothing. Memory: one page of blocks.
  */
 import { type FileSystem, isFsError } from '@hopbine/client/index.ts'
-import { FILE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
-import { listBlocks } from '@hopbine/common/protocol/cluster.ts'
-import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
-import { open } from '@hopbine/common/protocol/metadata.ts'
+import { listBlocks, locateExtents } from '@hopbine/common/protocol/cluster.ts'
 import type { ResponseOf } from '@hopbine/common/protocol/method.ts'
 import type { DatanodeAddress, LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import type { Findings } from './findings.ts'
@@ -86,18 +83,9 @@ export class BlockCheck {
   /** What a file wants, and its blocks by id; undefined if it is gone. */
   async #locate(inodeId: number): Promise<LocatedFile | undefined> {
     const blocks = new Map<number, LocatedBlock>()
-    const path = inodePath(inodeId)
     try {
       for (let offset = 0; ; ) {
-        const {
-          status,
-          extents,
-          blocks: some,
-        } = await this.#fs.call(open, {
-          path,
-          offset,
-          length: FILE_BYTES_MAX,
-        })
+        const { status, extents, blocks: some } = await this.#fs.call(locateExtents, { inodeId, offset })
         for (const block of some) {
           blocks.set(block.blockId, { ...block, capability: Buffer.from(block.capability) })
         }
@@ -107,7 +95,7 @@ export class BlockCheck {
         offset = end
       }
     } catch (error) {
-      if (isFsError(error, 'NOT_FOUND') || isFsError(error, 'STALE')) return undefined
+      if (isFsError(error, 'STALE')) return undefined
       throw error
     }
   }

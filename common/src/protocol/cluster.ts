@@ -224,7 +224,7 @@ export const sparseBlocks = method(
   record({ blockIds: list(int) }),
 )
 
-/** As `open` from `offset` to the end, without inline bytes, for the datanode that rewrites the file. */
+/** As `open` from `offset` to the end, without inline bytes, for rewrites and fsck. */
 export const locateExtents = method(
   471,
   'locateExtents',
