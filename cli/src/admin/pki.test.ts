@@ -55,6 +55,8 @@ t.test('machines join with a token, work over TLS, and are revoked', async t => 
     join(pki, 'ca.pem'),
     '-cert',
     node,
+    '-cert_chain',
+    node,
     '-key',
     node,
   ]
