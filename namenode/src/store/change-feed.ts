@@ -50,7 +50,7 @@ export class ChangeFeed {
     this.#insert = db.prepare('INSERT INTO change VALUES (?, ?, ?, ?)')
     this.#from = db
       .prepare<[number, number], Buffer>(
-        'SELECT events FROM change WHERE last_index >= ? ORDER BY first_index LIMIT ?',
+        'SELECT events FROM change WHERE last_index >= ? ORDER BY first_index LIMIT +?',
       )
       .pluck()
     this.#oldest = db.prepare<[], { firstIndex: number; seconds: number; bytes: number }>(

@@ -84,7 +84,7 @@ export class EntryTable {
       .raw()
     this.#page = db
       .prepare<[number, string, number], NamedValues>(
-        `SELECT ${VALUES}, name FROM entry WHERE parent_id = ? AND name > ? ORDER BY name LIMIT ?`,
+        `SELECT ${VALUES}, name FROM entry WHERE parent_id = ? AND name > ? ORDER BY name LIMIT +?`,
       )
       .raw()
     this.#insert = db.prepare(

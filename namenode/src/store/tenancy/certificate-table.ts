@@ -38,15 +38,15 @@ const CERTIFICATES = `
     common_name AS commonName, external AS isExternal, issued AS issuedSeconds, expires AS expiresSeconds,
     revoked AS revokedSeconds, reason, sealed
   FROM certificate c JOIN account a ON a.id = user_id WHERE`
-const OF_MEMBER = 'project_id = ? AND user_id = ?'
+const OF_MEMBER = 'project_id = ? AND user_id = +?'
 const PAGE = 'c.id > @after ORDER BY c.id LIMIT @limit'
 
 export function certificateTable(db: Db) {
   const where = <P extends unknown[]>(condition: string) =>
     db.prepare<P, CertificateRow>(`${CERTIFICATES} ${condition}`)
   return {
-    bySerial: where<[string]>('serial = ?'),
-    byFingerprint: where<[string]>('fingerprint = ?'),
+    bySerial: where<[string]>('serial = +?'),
+    byFingerprint: where<[string]>('fingerprint = +?'),
     kept: where<MemberKey>(`${OF_MEMBER} AND sealed IS NOT NULL`),
     unexpired: where<[...MemberKey, seconds: number]>(`${OF_MEMBER} AND expires >= ? ORDER BY c.id`),
     unexpiredOfUser: where<[userId: number, seconds: number]>('user_id = ? AND expires >= ? ORDER BY c.id'),

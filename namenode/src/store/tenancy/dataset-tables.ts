@@ -63,8 +63,8 @@ const DATASETS = `
 
 export function datasetTable(db: Db) {
   return {
-    byId: db.prepare<[number], DatasetRow>(`${DATASETS} WHERE id = ?`),
-    byName: db.prepare<[number, string], DatasetRow>(`${DATASETS} WHERE project_id = ? AND name = ?`),
+    byId: db.prepare<[number], DatasetRow>(`${DATASETS} WHERE id = +?`),
+    byName: db.prepare<[number, string], DatasetRow>(`${DATASETS} WHERE project_id = +? AND name = +?`),
     /** A project's own and those shared with it. */
     page: db.prepare<PageBounds & { projectId: number }, DatasetRow>(
       `${DATASETS} WHERE id > @after AND id IN (
@@ -93,30 +93,30 @@ const SHARES = `
   SELECT project_id AS projectId, p.name AS project, permission, accepted AS isAccepted,
     coalesce(a.name, '') AS sharedBy, seconds
   FROM share JOIN project p ON p.id = project_id LEFT JOIN account a ON a.id = shared_by
-  WHERE dataset_id = ?`
-const ACCEPTED = 'FROM share s JOIN dataset d ON d.id = dataset_id WHERE s.project_id = ? AND accepted'
+  WHERE dataset_id = +?`
+const ACCEPTED = 'FROM share s JOIN dataset d ON d.id = dataset_id WHERE s.project_id = +? AND accepted'
 
 export function shareTable(db: Db) {
   return {
-    find: db.prepare<ShareKey, ShareRow>(`${SHARES} AND project_id = ?`),
+    find: db.prepare<ShareKey, ShareRow>(`${SHARES} AND project_id = +?`),
     page: db.prepare<[number, PageBounds], ShareRow>(
       `${SHARES} AND project_id > @after ORDER BY project_id LIMIT @limit`,
     ),
     /** Projects that a dataset is shared with. */
     targets: db
-      .prepare<[number], number>('SELECT project_id FROM share WHERE dataset_id = ? ORDER BY project_id')
+      .prepare<[number], number>('SELECT project_id FROM share WHERE dataset_id = +? ORDER BY project_id')
       .pluck(),
     targetsOfProject: db
       .prepare<
         [number],
         number
       >(`SELECT DISTINCT s.project_id FROM share s JOIN dataset d ON d.id = dataset_id
-         WHERE d.project_id = ?`)
+         WHERE d.project_id = +?`)
       .pluck(),
     /** Projects of which a project has accepted something, and those datasets of one of them. */
     owners: db.prepare<[target: number], number>(`SELECT DISTINCT d.project_id ${ACCEPTED}`).pluck(),
     acceptedOf: db
-      .prepare<[target: number, owner: number], number>(`SELECT d.id ${ACCEPTED} AND d.project_id = ?`)
+      .prepare<[target: number, owner: number], number>(`SELECT d.id ${ACCEPTED} AND d.project_id = +?`)
       .pluck(),
     put: db.prepare<NewShare>(
       `INSERT OR REPLACE INTO share
@@ -136,9 +136,9 @@ export function tagTable(db: Db) {
     schemaNames: db.prepare<[], string>('SELECT name FROM tag_schema').pluck(),
     insertSchema: db.prepare<[string, string]>('INSERT INTO tag_schema VALUES (?, ?)'),
     deleteSchema: db.prepare<[string]>('DELETE FROM tag_schema WHERE name = ?'),
-    anyNamed: db.prepare<[string], number>('SELECT 1 FROM tag WHERE name = ?').pluck(),
+    anyNamed: db.prepare<[string], number>('SELECT 1 FROM tag WHERE name = +?').pluck(),
     ofDataset: db.prepare<[number], { name: string; value: string }>(
-      'SELECT name, value FROM tag WHERE dataset_id = ? ORDER BY name',
+      'SELECT name, value FROM tag WHERE dataset_id = +? ORDER BY name',
     ),
     put: db.prepare<[number, string, string]>('INSERT OR REPLACE INTO tag VALUES (?, ?, ?)'),
     delete: db.prepare<[number, string]>('DELETE FROM tag WHERE dataset_id = ? AND name = ?'),
@@ -148,12 +148,12 @@ export function tagTable(db: Db) {
 export function datasetOrphanTable(db: Db) {
   return {
     datasetOf: db
-      .prepare<[number], number>('SELECT dataset_id FROM dataset_orphan WHERE inode_id = ?')
+      .prepare<[number], number>('SELECT dataset_id FROM dataset_orphan WHERE inode_id = +?')
       .pluck(),
     ofProject: db.prepare<[number], { names: number; diskBytes: number }>(
       `SELECT count(*) AS names, total(size * replication) AS diskBytes
        FROM dataset d JOIN dataset_orphan ON dataset_id = d.id JOIN entry e ON e.id = inode_id
-       WHERE project_id = ?`,
+       WHERE project_id = +?`,
     ),
     insert: db.prepare<[inodeId: number, datasetId: number]>('INSERT INTO dataset_orphan VALUES (?, ?)'),
     delete: db.prepare<[number]>('DELETE FROM dataset_orphan WHERE inode_id = ?'),

@@ -49,22 +49,24 @@ export function ledgerTable(db: Db) {
     ),
     limits: db.prepare<[number], Compute>(
       `SELECT cpu_seconds_max AS cpuSeconds, memory_bytes_max AS memoryBytes, gpus_max AS gpus,
-         executions_max AS executions FROM ledger WHERE project_id = ?`,
+         executions_max AS executions FROM ledger WHERE project_id = +?`,
     ),
     setLimits: db.prepare<[number, Compute]>(
       `UPDATE ledger SET cpu_seconds_max = @cpuSeconds, memory_bytes_max = @memoryBytes, gpus_max = @gpus,
-         executions_max = @executions WHERE project_id = ?`,
+         executions_max = @executions WHERE project_id = +?`,
     ),
     used: db.prepare<[number], Compute>(
       `SELECT cpu_seconds_settled + total(cpu_seconds) AS cpuSeconds, total(memory_bytes) AS memoryBytes,
          total(gpus) AS gpus, count(id) AS executions
-       FROM ledger LEFT JOIN reservation USING (project_id) WHERE project_id = ?`,
+       FROM ledger LEFT JOIN reservation USING (project_id) WHERE project_id = +?`,
     ),
     reserve: db.prepare<[...ReservationKey, Compute]>(
       'INSERT INTO reservation VALUES (?, ?, @cpuSeconds, @memoryBytes, @gpus)',
     ),
     reservedSeconds: db
-      .prepare<ReservationKey, number>('SELECT cpu_seconds FROM reservation WHERE project_id = ? AND id = ?')
+      .prepare<ReservationKey, number>(
+        'SELECT cpu_seconds FROM reservation WHERE project_id = +? AND id = +?',
+      )
       .pluck(),
     release: db.prepare<ReservationKey>('DELETE FROM reservation WHERE project_id = ? AND id = ?'),
     charge: db.prepare<[cpuSeconds: number, projectId: number]>(
@@ -91,7 +93,7 @@ export function usageTable(db: Db) {
     ),
     page: db.prepare<[number, PageBounds], Amounts & { seconds: number }>(
       `SELECT seconds, bytes, names, cpu_seconds AS cpuSeconds, memory_bytes AS memoryBytes, gpus, executions
-       FROM usage WHERE project_id = ? AND seconds > @after ORDER BY seconds LIMIT @limit`,
+       FROM usage WHERE project_id = +? AND seconds > @after ORDER BY seconds LIMIT @limit`,
     ),
   }
 }

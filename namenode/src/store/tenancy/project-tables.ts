@@ -51,17 +51,19 @@ const PROJECTS = `
 
 export function projectTable(db: Db) {
   return {
-    byId: db.prepare<[number], ProjectRow>(`${PROJECTS} WHERE p.id = ?`),
-    byName: db.prepare<[string], ProjectRow>(`${PROJECTS} WHERE p.name = ?`),
+    byId: db.prepare<[number], ProjectRow>(`${PROJECTS} WHERE p.id = +?`),
+    byName: db.prepare<[string], ProjectRow>(`${PROJECTS} WHERE p.name = +?`),
     page: db.prepare<PageBounds, ProjectRow>(`${PROJECTS} WHERE p.id > @after ORDER BY p.id LIMIT @limit`),
     pageOfUser: db.prepare<[number, PageBounds], ProjectRow>(
       `${PROJECTS} JOIN member ON project_id = p.id
-       WHERE user_id = ? AND project_id > @after ORDER BY project_id LIMIT @limit`,
+       WHERE user_id = +? AND project_id > @after ORDER BY project_id LIMIT @limit`,
     ),
     openPast: db.prepare<[seconds: number], ProjectRow>(
       `${PROJECTS} WHERE open_until > 0 AND open_until <= ? ORDER BY open_until, p.id`,
     ),
-    countOfCreator: db.prepare<[number], number>('SELECT count(*) FROM project WHERE creator_id = ?').pluck(),
+    countOfCreator: db
+      .prepare<[number], number>('SELECT count(*) FROM project WHERE creator_id = +?')
+      .pluck(),
     insert: db.prepare<[id: number, name: string, description: string, creator: number, seconds: number]>(
       'INSERT INTO project VALUES (?, ?, ?, 1, ?, ?, 0)',
     ),
@@ -77,11 +79,11 @@ type MemberKey = [projectId: number, userId: number]
 
 const MEMBERS = `
   SELECT user_id AS userId, name, email, role, since AS sinceSeconds
-  FROM member JOIN account ON id = user_id WHERE project_id = ?`
+  FROM member JOIN account ON id = user_id WHERE project_id = +?`
 
 export function memberTable(db: Db) {
   return {
-    find: db.prepare<MemberKey, Member>(`${MEMBERS} AND user_id = ?`),
+    find: db.prepare<MemberKey, Member>(`${MEMBERS} AND user_id = +?`),
     page: db.prepare<[number, PageBounds], Member>(
       `${MEMBERS} AND user_id > @after ORDER BY user_id LIMIT @limit`,
     ),
@@ -93,7 +95,7 @@ export function memberTable(db: Db) {
     activeRole: db
       .prepare<MemberKey, Role>(
         `SELECT role FROM member JOIN account ON id = user_id
-       WHERE project_id = ? AND user_id = ? AND state = 'active'`,
+       WHERE project_id = +? AND user_id = +? AND state = 'active'`,
       )
       .pluck(),
     insert: db.prepare<[...MemberKey, role: Role, seconds: number]>('INSERT INTO member VALUES (?, ?, ?, ?)'),
@@ -122,13 +124,13 @@ const REQUEST_PAGE = 'r.id > @after ORDER BY r.id LIMIT @limit'
 
 export function requestTable(db: Db) {
   return {
-    byId: db.prepare<[number], RequestRow>(`${REQUESTS} WHERE r.id = ?`),
-    openOfUser: db.prepare<[number], RequestRow>(`${REQUESTS} WHERE user_id = ? AND r.state = 'open'`),
+    byId: db.prepare<[number], RequestRow>(`${REQUESTS} WHERE r.id = +?`),
+    openOfUser: db.prepare<[number], RequestRow>(`${REQUESTS} WHERE user_id = +? AND r.state = 'open'`),
     pageOfUser: db.prepare<[number, PageBounds], RequestRow>(
-      `${REQUESTS} WHERE user_id = ? AND ${REQUEST_PAGE}`,
+      `${REQUESTS} WHERE user_id = +? AND ${REQUEST_PAGE}`,
     ),
     pageOfProject: db.prepare<[number, PageBounds], RequestRow>(
-      `${REQUESTS} WHERE r.project_id = ? AND ${REQUEST_PAGE}`,
+      `${REQUESTS} WHERE r.project_id = +? AND ${REQUEST_PAGE}`,
     ),
     insert: db.prepare<RequestIds & { id: number; message: string; seconds: number }>(
       `INSERT INTO access_request

@@ -1,4 +1,7 @@
-/** The platform's tables: in the same database as the files, and in the same transactions. */
+/**
+ * The platform's tables: in the same database as the files, and in the same transactions. Queries on the way
+ * of each call write `+?`: with a bare parameter SQLite may plan them anew for each value, at 20 us a time.
+ */
 
 import type { Db } from '../database.ts'
 import { ACCOUNT_SCHEMA, accountTable } from './account-table.ts'
