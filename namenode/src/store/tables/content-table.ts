@@ -66,25 +66,25 @@ export class ExtentTable {
 
   constructor(db: Db) {
     this.#before = db.prepare<[number, number], ExtentRow>(
-      `SELECT ${EXTENT} FROM extent WHERE inode_id = ? AND offset < ? ORDER BY offset DESC LIMIT 1`,
+      `SELECT ${EXTENT} FROM extent WHERE inode_id = +? AND offset < ? ORDER BY offset DESC LIMIT 1`,
     )
     this.#from = db.prepare<[number, number, number, number], ExtentRow>(
-      `SELECT ${EXTENT} FROM extent WHERE inode_id = ? AND offset >= ? AND offset < ?
+      `SELECT ${EXTENT} FROM extent WHERE inode_id = +? AND offset >= ? AND offset < ?
        ORDER BY offset LIMIT +?`,
     )
     this.#last = db.prepare<[number], ExtentRow>(
-      `SELECT ${EXTENT} FROM extent WHERE inode_id = ? ORDER BY offset DESC LIMIT 1`,
+      `SELECT ${EXTENT} FROM extent WHERE inode_id = +? ORDER BY offset DESC LIMIT 1`,
     )
     this.#insert = db.prepare('INSERT INTO extent VALUES (?, ?, ?, ?, ?)')
     this.#delete = db.prepare('DELETE FROM extent WHERE inode_id = ? AND offset = ?')
     this.#resize = db.prepare('UPDATE extent SET length = ? WHERE inode_id = ? AND offset = ?')
     this.#some = db.prepare<[number, number], ExtentRow>(
-      `SELECT ${EXTENT} FROM extent WHERE inode_id = ? ORDER BY offset LIMIT +?`,
+      `SELECT ${EXTENT} FROM extent WHERE inode_id = +? ORDER BY offset LIMIT +?`,
     )
     this.#count = db.prepare<[number], number>('SELECT count(*) FROM extent WHERE inode_id = ?').pluck()
     this.#countUpTo = db
       .prepare<[number, number], number>(
-        'SELECT count(*) FROM (SELECT 1 FROM extent WHERE inode_id = ? LIMIT +?)',
+        'SELECT count(*) FROM (SELECT 1 FROM extent WHERE inode_id = +? LIMIT +?)',
       )
       .pluck()
   }
@@ -158,23 +158,23 @@ export class BlockTable {
     this.#delete = db.prepare('DELETE FROM block WHERE id = ?')
     this.#unused = db
       .prepare<[number, number], number>(
-        'SELECT id FROM block WHERE inode_id = ? AND live_bytes = 0 ORDER BY id LIMIT +?',
+        'SELECT id FROM block WHERE inode_id = +? AND live_bytes = 0 ORDER BY id LIMIT +?',
       )
       .pluck()
     this.#ofInode = db.prepare<[number], BlockRow>(
-      `SELECT ${BLOCK} FROM block WHERE inode_id = ? ORDER BY id`,
+      `SELECT ${BLOCK} FROM block WHERE inode_id = +? ORDER BY id`,
     )
-    this.#any = db.prepare<[number], number>('SELECT 1 FROM block WHERE inode_id = ? LIMIT 1').pluck()
+    this.#any = db.prepare<[number], number>('SELECT 1 FROM block WHERE inode_id = +? LIMIT 1').pluck()
     this.#page = db.prepare<[number, number], BlockRow>(
       `SELECT ${BLOCK} FROM block WHERE id > ? ORDER BY id LIMIT +?`,
     )
     this.#use = db.prepare<[number, number], BlockUse>(
       `SELECT coalesce(sum(length), 0) AS lengthBytes, coalesce(sum(live_bytes), 0) AS liveBytes
-       FROM (SELECT length, live_bytes FROM block WHERE inode_id = ? LIMIT +?)`,
+       FROM (SELECT length, live_bytes FROM block WHERE inode_id = +? LIMIT +?)`,
     )
     this.#sparse = db
       .prepare<[number, number], number>(
-        'SELECT id FROM block WHERE inode_id = ? AND length > 2 * live_bytes ORDER BY id LIMIT +?',
+        'SELECT id FROM block WHERE inode_id = +? AND length > 2 * live_bytes ORDER BY id LIMIT +?',
       )
       .pluck()
   }

@@ -84,7 +84,7 @@ export class EntryTable {
       .raw()
     this.#page = db
       .prepare<[number, string, number], NamedValues>(
-        `SELECT ${VALUES}, name FROM entry WHERE parent_id = ? AND name > ? ORDER BY name LIMIT +?`,
+        `SELECT ${VALUES}, name FROM entry WHERE parent_id = +? AND name > ? ORDER BY name LIMIT +?`,
       )
       .raw()
     this.#insert = db.prepare(
@@ -108,7 +108,7 @@ export class EntryTable {
     this.#delete = db.prepare('DELETE FROM entry WHERE parent_id = ? AND name = ?')
     this.#links = db
       .prepare<[string], PlacedValues>(
-        `SELECT ${VALUES}, parent_id, name FROM entry WHERE kind = ${LINK_KIND} AND target = ? ORDER BY id`,
+        `SELECT ${VALUES}, parent_id, name FROM entry WHERE kind = ${LINK_KIND} AND target = +? ORDER BY id`,
       )
       .raw()
     this.#mirror = db.prepare('UPDATE entry SET size = ?, replication = ? WHERE parent_id = ? AND name = ?')

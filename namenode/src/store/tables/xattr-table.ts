@@ -18,7 +18,7 @@ export class XattrTable {
     this.#delete = db.prepare('DELETE FROM xattr WHERE inode_id = ? AND name = ?')
     this.#deleteAll = db.prepare('DELETE FROM xattr WHERE inode_id = ?')
     this.#names = db
-      .prepare<[number], string>('SELECT name FROM xattr WHERE inode_id = ? ORDER BY name')
+      .prepare<[number], string>('SELECT name FROM xattr WHERE inode_id = +? ORDER BY name')
       .pluck()
   }
 
