@@ -24,7 +24,8 @@ export class AclTable {
   constructor(db: Db) {
     this.#select = db
       .prepare<[number, number], RawEntry>(
-        `SELECT tag, identity_id, rights FROM acl WHERE inode_id = +? AND scope = +? ORDER BY tag, identity_id`,
+        `SELECT tag, identity_id, rights FROM acl
+         WHERE inode_id = +? AND scope = +? ORDER BY tag, identity_id`,
       )
       .raw()
     this.#insert = db.prepare('INSERT INTO acl VALUES (?, ?, ?, ?, ?)')
