@@ -1,5 +1,7 @@
 /** The table of inodes against a plain map, and how much memory a million of them take. */
 
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
@@ -40,7 +42,12 @@ t.test('it knows what a map would know, whatever comes and goes', async () => {
 t.test('a million inodes take less than 100 MB, and give them back', async t => {
   const COUNT = 1_000_000
   const table = new NodeTable(1)
-  const bytes = (): number => process.memoryUsage().arrayBuffers + process.memoryUsage().heapUsed
+  setFlagsFromString('--expose-gc')
+  const bytes = (): number => {
+    // Arrays that the table has outgrown are freed behind a collection, by the next one at the latest.
+    runInNewContext('gc(); gc()')
+    return process.memoryUsage().arrayBuffers + process.memoryUsage().heapUsed
+  }
   const before = bytes()
   for (let id = 2; id < COUNT + 2; id++) table.remember(id, id)
   const taken = bytes() - before
