@@ -208,6 +208,20 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     instead: 'if (nowMs >= 0 && this.#leadership !== undefined) {\n      return',
   },
   {
+    name: 'lease-by-wall-clock',
+    sentence: 'a lease lasts longer when the clock is set back',
+    file: 'common/src/base/lease-clock.ts',
+    text: 'Math.max(monotonicMs - this.#monotonicMs, wallMs - this.#wallMs)',
+    instead: 'wallMs - this.#wallMs',
+  },
+  {
+    name: 'lease-by-monotonic-clock',
+    sentence: 'a lease does not run out while the machine is suspended',
+    file: 'common/src/base/lease-clock.ts',
+    text: 'Math.max(monotonicMs - this.#monotonicMs, wallMs - this.#wallMs)',
+    instead: 'monotonicMs - this.#monotonicMs',
+  },
+  {
     name: 'lease-without-check-quorum',
     sentence: 'a leader keeps its lease, and leads, without hearing a quorum (thesis 6.2, 6.4.1)',
     file: `${CORE}/leadership.ts`,

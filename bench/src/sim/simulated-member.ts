@@ -15,6 +15,7 @@ import { Died } from './died.ts'
 import type { Judge } from './judge.ts'
 import type { ClientWrite, MachineState } from './machine.ts'
 import { MemberCalls } from './member-calls.ts'
+import type { ClockFaults, SimulatedClock } from './simulated-clocks.ts'
 import { SimulatedDisk } from './simulated-disk.ts'
 import type { Parcel, SimulatedNetwork } from './simulated-network.ts'
 import { SnapshotStream } from './snapshot-stream.ts'
@@ -34,6 +35,7 @@ export interface Surroundings {
   readonly time: VirtualTime
   readonly chance: Chance
   readonly network: SimulatedNetwork
+  readonly clocks: ClockFaults
   readonly judge: Judge
   readonly settings: Settings
   /** Entries applied since the last compaction that call for the next. */
@@ -52,6 +54,7 @@ export class SimulatedMember {
   readonly #world: Surroundings
   /** How fast its clock goes: 1 is true. */
   readonly #rate: number
+  readonly #clock: SimulatedClock
   #core: RaftCore | undefined
   state: MachineState
   #stream: SnapshotStream
@@ -82,6 +85,7 @@ export class SimulatedMember {
     this.id = id
     this.#world = world
     this.#rate = world.chance.between(0.97, 1.03)
+    this.#clock = world.clocks.add(this.#rate)
     this.disk = new SimulatedDisk(world.time, world.chance, new LogImage(base, state))
     this.state = state
     this.calls = new MemberCalls(this)
@@ -93,7 +97,7 @@ export class SimulatedMember {
   }
 
   get nowMs(): number {
-    return this.#world.time.nowMs * this.#rate
+    return this.#clock.nowMs
   }
 
   start(): void {
@@ -146,12 +150,13 @@ export class SimulatedMember {
     }
   }
 
-  /** Stands still, as a stopped process or a long collection of garbage does. */
+  /** Stands still, as a stopped process, a suspended machine or a long collection of garbage does. */
   pause(forMs: number): void {
     if (this.#core === undefined || this.#isPaused) return
     this.#isPaused = true
     this.#later(forMs, () => {
       this.#isPaused = false
+      this.#world.clocks.endPause(this.#clock, forMs)
       for (const body of this.#held.splice(0)) body()
     })
   }

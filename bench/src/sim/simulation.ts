@@ -12,6 +12,7 @@ import type { HistoryEvent } from './history.ts'
 import { Judge } from './judge.ts'
 import { checkHistory } from './linearizability.ts'
 import { Nemesis } from './nemesis.ts'
+import { ClockFaults } from './simulated-clocks.ts'
 import { type Surroundings, TICK_MS } from './simulated-member.ts'
 import { SimulatedNetwork } from './simulated-network.ts'
 import { Upgrade } from './upgrade.ts'
@@ -61,6 +62,7 @@ export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOpt
   })
   const world: Surroundings = {
     ...{ time, chance, network, judge, settings: drawSettings(chance) },
+    clocks: new ClockFaults(time, seed, seconds * 1000),
     writeOf: content => clients.writes[content],
     compactEvery: chance.happens(0.5) ? 10 + chance.below(50) : 1000,
     ...(trace === undefined ? {} : { trace }),
@@ -90,7 +92,7 @@ export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOpt
     ...{ seed, voters, violation, simulatedMs: time.nowMs, events: time.events },
     ...{ elections: judge.elections, committed: judge.committedIndex, calls, repeated },
     ...{ answered, undecided, history: clients.history.events },
-    faults: { ...nemesis.counts, upgrade: world.upgrade?.restarts ?? 0 },
+    faults: { ...nemesis.counts, ...world.clocks.counts, upgrade: world.upgrade?.restarts ?? 0 },
   }
 }
 
