@@ -36,6 +36,7 @@ t.test('counts the assertions of the innermost tests', async t => {
     t.test('elsewhere', { skip: 'no device' }, async t => t.fail('never'))`,
   )
   t.match(result, { passed: 2, failed: 1, skipped: 1 })
+  t.same([...result.skipReasons], ['no device'])
   t.same(titles(result), ['outer > inner > three'])
   t.match(result.failures[0]?.details, { diff: String })
   t.match(result.output, /beside the tests/)

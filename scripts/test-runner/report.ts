@@ -25,6 +25,9 @@ export function printSummary(results: Result[]): void {
   const failing = results.filter(result => result.failed > 0)
   const skipped = sum(results, result => result.skipped)
   console.log('')
+  for (const { name, skipReasons } of results) {
+    for (const reason of skipReasons) console.log(`SKIPPED in ${name}: ${reason}`)
+  }
   for (const result of failing) console.log(`failed: ${result.name}`)
   if (skipped > 0) console.log(`${skipped} skipped`)
   console.log(

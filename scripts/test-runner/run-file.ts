@@ -19,6 +19,8 @@ export interface Result {
   passed: number
   failed: number
   skipped: number
+  /** Why, as far as the tests said it. */
+  skipReasons: Set<string>
   failures: Failure[]
   /** What it printed beside TAP, the end of it. */
   output: string
@@ -74,7 +76,16 @@ export async function runCheck(root: string): Promise<Result> {
 const PIPES: ['ignore', 'pipe', 'pipe'] = ['ignore', 'pipe', 'pipe']
 
 function emptyResult(name: string): Result {
-  return { name, seconds: 0, passed: 0, failed: 0, skipped: 0, failures: [], output: '' }
+  return {
+    name,
+    seconds: 0,
+    passed: 0,
+    failed: 0,
+    skipped: 0,
+    skipReasons: new Set(),
+    failures: [],
+    output: '',
+  }
 }
 
 /** Feeds standard output to the parser; the array returned fills with breaches of the protocol. */
@@ -88,6 +99,7 @@ function readTap(child: ChildProcess, result: Result): string[] {
   })
   // The root emits `result` for assertions only, not for the line that sums up a subtest.
   parser.on('result', point => {
+    if (typeof point.skip === 'string') result.skipReasons.add(point.skip)
     if (point.skip !== false || point.todo !== false) result.skipped++
     else if (point.ok) result.passed++
     else {
