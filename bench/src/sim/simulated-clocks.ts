@@ -67,12 +67,11 @@ export class ClockFaults {
   }
 
   /**
-   * A pause ends, and one of the two clocks may have missed it. Never both: leases assume that a pause shows
+   * A pause ends, and one of the two clocks has missed it. Never both: leases assume that a pause shows
    * on one of them (docs/consistency.md).
    */
   endPause(clock: SimulatedClock, pausedMs: number): void {
-    const fault = this.#chance.oneOf(['suspend', 'clock-jump', undefined] as const)
-    if (fault === undefined || clock.isSetBack) return
+    const fault = clock.isSetBack || this.#chance.happens(0.5) ? 'clock-jump' : 'suspend'
     this.counts[fault] += 1
     if (fault === 'suspend') clock.resume(pausedMs)
     else clock.jump(-pausedMs)
