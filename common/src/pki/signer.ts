@@ -86,12 +86,25 @@ export class Signer {
       commonName: id,
       uri: uriOf(name),
       hosts,
-      usages: ['client', 'server'],
+      // A node chooses its own host names: as a server's, a datanode's could pass for the REST service.
+      usages: role === 'namenode' ? ['client', 'server'] : ['client'],
       validity: validFor(this.#validMs),
     })
     const { serialNumber, validToDate } = new X509Certificate(chain)
     this.enter({ serialNumber, role, id, notAfterMs: validToDate.getTime() })
     return chain
+  }
+
+  /**
+   * Like `sign`, for the holder of a certificate; UNAUTHENTICATED if that one is revoked. The book is read
+   * after the new one is in it, so that either this sees a revocation or the revocation sees the new one.
+   */
+  async renew(serialNumber: string, request: NodeRequest): Promise<string> {
+    const chain = await this.sign(request)
+    if (this.issued().find(each => each.serialNumber === serialNumber)?.revokedMs === undefined) return chain
+    throw new FsError('UNAUTHENTICATED', `the certificate of ${request.id} was revoked`, {
+      reason: 'revoked',
+    })
   }
 
   /** A certificate and those above it up to the root, as PEM, without a note in the book of nodes. */
@@ -105,10 +118,15 @@ export class Signer {
    */
   async revoke(idOrSerialNumber: string): Promise<Issued[]> {
     const revokedMs = Date.now()
-    const found = this.issued().filter(
-      ({ id, serialNumber }) => id === idOrSerialNumber || serialNumber === idOrSerialNumber.toUpperCase(),
-    )
-    for (const each of found) if (each.revokedMs === undefined) this.enter({ ...each, revokedMs })
+    const find = (): Issued[] =>
+      this.issued().filter(
+        ({ id, serialNumber }) => id === idOrSerialNumber || serialNumber === idOrSerialNumber.toUpperCase(),
+      )
+    let found = find()
+    // The node may be renewing in another process: see `renew`.
+    for (; found.some(each => each.revokedMs === undefined); found = find()) {
+      for (const each of found) if (each.revokedMs === undefined) this.enter({ ...each, revokedMs })
+    }
     writeWhole(this.#folder.revokedFile, await this.revocationList([]), 0o644)
     return found
   }
@@ -124,7 +142,10 @@ export class Signer {
   /** All certificates that it made, each with its latest note. A line without its end was never valid. */
   issued(): Issued[] {
     const lines = (readIfThere(this.#folder.issuedFile) ?? '').split('\n').slice(0, -1)
-    const notes = lines.filter(line => line !== '').map(line => JSON.parse(line) as Issued)
+    // What a crash left of a note stands before the next one, on the same line.
+    const notes = lines
+      .filter(line => line !== '')
+      .map(line => JSON.parse(line.slice(line.lastIndexOf('{'))) as Issued)
     return [...new Map(notes.map(note => [note.serialNumber, note])).values()]
   }
 

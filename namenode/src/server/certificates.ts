@@ -68,7 +68,12 @@ export class Certificates {
     const { publicKeyInRequest } = await import('@hopbine/common/pki/authority.ts')
     const { role, id } = peer.name
     if (!isNodeRole(role)) throw new FsError('NOT_PERMITTED', `${role} ${id} is no node`)
-    const chain = await signer.sign({ role, id, publicKey: await publicKeyInRequest(csr), hosts })
+    const chain = await signer.renew(peer.serialNumber, {
+      role,
+      id,
+      publicKey: await publicKeyInRequest(csr),
+      hosts,
+    })
     this.#report('certificate-renewed', { role, id })
     return { chain, ...rest }
   }
