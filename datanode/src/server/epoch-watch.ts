@@ -6,6 +6,9 @@ import { watchEpochs } from '@hopbine/common/protocol/revocations.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { BlockService } from './service.ts'
 
+/** Revocations at a new leader wait for this datanode, so it looks for one for so long, in milliseconds. */
+const RETRY_MS = 3_000
+
 export class EpochWatch {
   readonly #namenode: RpcCaller
   readonly #service: BlockService
@@ -16,7 +19,7 @@ export class EpochWatch {
     this.#service = service
   }
 
-  /** Call it whenever the namenode has answered: a watch ends with its connection. */
+  /** Call it whenever the namenode has answered: a watch ends when it has been away for a while. */
   resume(): void {
     if (this.#isWatching) return
     this.#isWatching = true
@@ -29,7 +32,7 @@ export class EpochWatch {
 
   async #watch(): Promise<void> {
     for (let epoch = 0; ; ) {
-      const valid = await this.#namenode.call(watchEpochs, { epoch }, { retryMs: 0 })
+      const valid = await this.#namenode.call(watchEpochs, { epoch }, { retryMs: RETRY_MS })
       this.#service.setValidEpochs(valid)
       epoch = valid.epoch
     }

@@ -177,6 +177,8 @@ const byId = <O extends { readonly method: { readonly id: number } }>(rows: read
   new Map(rows.map(row => [row.method.id, row]))
 
 export const WRITE_OPERATIONS: ReadonlyMap<number, WriteOperation> = byId(WRITES)
+/** Those of accounts and projects: no other operation can take a right away. */
+export const TENANCY_OPERATIONS: ReadonlySet<ReadOperation | WriteOperation> = new Set(TENANCY)
 export const READ_OPERATIONS: ReadonlyMap<number, ReadOperation> = byId(READS)
 /** Everything that a log may hold. */
 export const LOGGED_OPERATIONS: ReadonlyMap<number, WriteOperation> = byId([...WRITES, ...INTERNAL])

@@ -11,7 +11,7 @@ import type { ChangeWatcher, Tx } from '../store/tx.ts'
 import type { Interests } from './interests.ts'
 
 /** A datanode that takes longer is not waited for; its capabilities still expire. In milliseconds. */
-const DATANODE_MS = 3_000
+export const DATANODE_MS = 3_000
 /** Projects with an epoch of their own; beyond it the lowest valid one is raised for all. */
 const PROJECTS_MAX = 1024
 
@@ -31,6 +31,11 @@ export class Revocations {
   readonly #waiting = new Map<() => void, number>()
   /** The last change of rights: the log index of its command, and when it holds everywhere. */
   #last: { readonly index: number; readonly inForce: Promise<unknown> } | undefined
+  /** Changes that do not hold everywhere yet. */
+  readonly #pending = new Set<Promise<unknown>>()
+  /** Datanodes that may still be looking for this leader; 0 once they have had their time. */
+  #expected: number
+  readonly #cancelExpecting: () => void
   readonly #watcher: ChangeWatcher = {
     rightsChanged: (projectIds, { index }) => this.#changed(projectIds, index),
   }
@@ -41,10 +46,18 @@ export class Revocations {
     this.#interests = interests
     this.#epochMin = state.meta.capabilityEpoch
     state.watchers.add(this.#watcher)
+    this.#expected = state.datanodes.all.length
+    this.#cancelExpecting = host.timers.after(DATANODE_MS, () => {
+      this.#expected = 0
+      this.#release()
+    })
+    // The leader before may have ended between a change and telling the datanodes.
+    this.#notePending(this.#atDatanodes(this.#epochMin))
   }
 
   stop(): void {
     this.#state.watchers.delete(this.#watcher)
+    this.#cancelExpecting()
   }
 
   /** Lowest epoch that is valid for anybody. */
@@ -55,6 +68,11 @@ export class Revocations {
   /** What the answer to the command that was just applied must wait for; undefined: it changed no rights. */
   inForce(index: number): Promise<unknown> | undefined {
     return this.#last?.index === index ? this.#last.inForce : undefined
+  }
+
+  /** Resolves when every change so far holds, those of earlier leaders too. */
+  allInForce(): Promise<unknown> {
+    return Promise.all(this.#pending)
   }
 
   watch(connection: ServerConnection, epoch: number): Promise<ValidEpochs> {
@@ -81,6 +99,12 @@ export class Revocations {
     const cachedMs = this.#interests.cachedMsOf(projectIds)
     const caches = cachedMs > 0 && new Promise<void>(resolve => this.#host.timers.after(cachedMs, resolve))
     this.#last = { index, inForce: Promise.all([this.inForce(index), caches, this.#atDatanodes(epoch)]) }
+    this.#notePending(this.#last.inForce)
+  }
+
+  #notePending(inForce: Promise<unknown>): void {
+    this.#pending.add(inForce)
+    void inForce.then(() => this.#pending.delete(inForce))
   }
 
   #atDatanodes(epoch: number): Promise<void> {
@@ -97,6 +121,7 @@ export class Revocations {
   }
 
   #release(): void {
+    if (this.#watches.size < this.#expected) return
     const reached = Math.min(...this.#watches.values().map(({ epoch }) => epoch))
     for (const [done, epoch] of this.#waiting) if (epoch <= reached) done()
   }

@@ -11,7 +11,8 @@ import { Reader } from '@hopbine/common/wire/reader.ts'
 import { Writer } from '@hopbine/common/wire/writer.ts'
 import { Refusal } from '../namespace/refusal.ts'
 import type { ReadOperation, WriteOperation } from '../operations/operation.ts'
-import { READ_OPERATIONS, WRITE_OPERATIONS } from '../operations/registry.ts'
+import { READ_OPERATIONS, TENANCY_OPERATIONS, WRITE_OPERATIONS } from '../operations/registry.ts'
+import type { Reply } from '../store/sessions.ts'
 import { LeaderPrepareContext, LeaderQueryContext } from './contexts.ts'
 import type { Parts } from './parts.ts'
 import { ReadRefusals } from './read-refusals.ts'
@@ -136,7 +137,7 @@ export class Service {
     header: RequestHeader,
     payload: Reader,
   ): void {
-    const { housekeeping, host, replica, writers, metrics, interests, leases, openFiles } = this.#parts
+    const { housekeeping, host, replica, writers, metrics, leases, openFiles } = this.#parts
     if (header.sequence <= 0) throw new FsError('INVALID_ARGUMENT', 'a write needs its number in the session')
     const { id, principal, sequence, behind } = header
     const reference = { id, method: header.method }
@@ -144,13 +145,7 @@ export class Service {
     writers.spoke(clientId)
     // A retry gets its first answer, whatever would be refused by now.
     const known = replica.state.sessions.recorded(clientId, sequence)
-    if (known !== undefined) {
-      interests.settleAgain(isLate => {
-        connection.respondEncoded(reference, known.payload, known.failed)
-        if (isLate) connection.flush()
-      })
-      return
-    }
+    if (known !== undefined) return this.#answerAgain(operation, connection, header, known)
     const { method } = operation
     const request = method.request.decode(payload)
     housekeeping.requireSpace(operation, leases.isAwaited(connection, method, request))
@@ -189,6 +184,22 @@ export class Service {
     )
     const taken = openFiles.begin(clientId)
     leases.proposed(method, request)
+  }
+
+  /** The first answer may never have left, so this one waits for all that it may have waited for. */
+  #answerAgain(
+    operation: WriteOperation,
+    connection: ServerConnection,
+    header: RequestHeader,
+    { payload, failed }: Reply,
+  ): void {
+    const { interests, revocations } = this.#parts
+    const send = (isLate: boolean): void => {
+      connection.respondEncoded(header, payload, failed)
+      if (isLate) connection.flush()
+    }
+    const inForce = !failed && TENANCY_OPERATIONS.has(operation) ? revocations.allInForce() : undefined
+    interests.settleAgain(inForce === undefined ? send : () => void inForce.then(() => send(true)))
   }
 
   /** Responds to the write that was just applied, once no cache and no capability says otherwise. */
