@@ -1,5 +1,6 @@
 /** Room on the disk of a folder. */
 import { statfs } from 'node:fs/promises'
+import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 
 /** A namenode that finds less cannot even replay its log, in bytes. */
@@ -21,6 +22,14 @@ export async function diskReserve(
 ): Promise<{ free: number; reserveBytes: number }> {
   const { free, total } = await diskSpace(folder)
   return { free, reserveBytes: Math.min(wantedBytes, total * RESERVE_SHARE_MAX) }
+}
+
+/** Throws NO_SPACE if so many bytes of a snapshot would take the last room of the log and the store. */
+export async function requireSnapshotRoom(folder: string, bytes: number, member: number): Promise<void> {
+  const missing = bytes + START_BYTES - (await diskSpace(folder)).free
+  if (missing <= 0) return
+  const remedy = `free ${Math.ceil(missing / 2 ** 20)} MiB on the disk of ${folder}`
+  throw new FsError('NO_SPACE', `member ${member} has no room for a snapshot: ${remedy}`)
 }
 
 /** Resolves when there is room to start; says in the log what it waits for. */

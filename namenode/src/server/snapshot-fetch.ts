@@ -18,6 +18,7 @@ import { syncPath } from '../log/sync-path.ts'
 import type { MemberId } from '../raft/messages.ts'
 import { type SnapshotOffer, SnapshotReceiving } from '../raft/snapshot-transfer.ts'
 import { checksumOf } from '../replica/disk-work.ts'
+import { requireSnapshotRoom } from './disk-space.ts'
 import { incomingPaths, stagedOffer } from './snapshot-install.ts'
 
 export interface SnapshotFetchOptions {
@@ -115,9 +116,10 @@ export class SnapshotFetch {
     receiving: SnapshotReceiving,
     { offer, chunks }: ResponseOf<typeof pullSnapshot>,
   ): Promise<void> {
-    const { folder, logger } = this.#options
+    const { members, folder, logger } = this.#options
     const incoming = incomingPaths(folder)
     await using file = await open(incoming.store, 'a', 0o600)
+    await requireSnapshotRoom(folder, offer.bytes - (await file.stat()).size, members.self)
     let storedBytes = 0
     for (const chunk of chunks) {
       const acceptance = receiving.accept({ offer, ...chunk })

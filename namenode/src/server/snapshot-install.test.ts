@@ -1,5 +1,14 @@
 /** A fetched store is put in place whatever moment the process ends at, and the vote stays. */
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { makeLogger } from '@hopbine/common/base/log.ts'
@@ -100,4 +109,16 @@ t.test('entries behind the snapshot stay, since they may have been acknowledged'
   await log.open(90, 6)
   t.equal(log.lastIndex, 95)
   await log.close()
+})
+
+t.test('a log that is damaged or gone keeps its store, so that it is mended or refused as ever', async t => {
+  for (const harm of [(path: string) => writeFileSync(path, readFileSync(path).fill(7, 0, 8)), rmSync]) {
+    const folder = await behindMember(t)
+    const store = readFileSync(join(folder, 'store.db'))
+    harm(join(folder, 'log', readdirSync(join(folder, 'log')).find(name => name.endsWith('.log')) as string))
+    writeFileSync(incomingPaths(folder).complete, '')
+    await installFetched(folder, logger, SEGMENT_BYTES)
+    t.ok(readFileSync(join(folder, 'store.db')).equals(store))
+    t.notOk(existsSync(incomingPaths(folder).folder))
+  }
 })

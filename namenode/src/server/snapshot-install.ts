@@ -5,6 +5,7 @@
  */
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { isFsError } from '@hopbine/common/base/errors.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { readIfThere } from '@hopbine/common/pki/pki-folder.ts'
 import { realLogDisk } from '../log/log-disk.ts'
@@ -33,27 +34,43 @@ export async function installFetched(folder: string, logger: Logger, segmentByte
   const incoming = incomingPaths(folder)
   if (!existsSync(incoming.complete)) return
   const snapshot = stagedOffer(folder)?.snapshot
-  if (snapshot === undefined || isOvertaken(folder, snapshot)) logger.info({}, 'snapshot-dropped')
-  else {
+  if (snapshot !== undefined && (await fitLog(folder, snapshot, segmentBytes))) {
     replaceStore(folder)
-    const { index, term, configuration } = snapshot
-    const log = new SegmentedLog(realLogDisk(join(folder, 'log')), segmentBytes)
-    await log.openBehindSnapshot({ firstIndex: index, term }, [
-      { index, bytes: encodeConfiguration(configuration) },
-    ])
-    await log.close()
-    logger.info({ index, term }, 'snapshot-installed')
-  }
+    logger.info({ index: snapshot.index, term: snapshot.term }, 'snapshot-installed')
+  } else logger.info({}, 'snapshot-dropped')
+  // First, or a crash could leave the mark without the image that was dropped.
+  rmSync(incoming.complete)
+  syncPath(incoming.folder)
   rmSync(incoming.folder, { recursive: true })
   syncPath(folder)
 }
 
-/** The member caught up by another leader's log meanwhile, and has cut its own behind the snapshot. */
-function isOvertaken(folder: string, { index }: SnapshotFacts): boolean {
-  const first = realLogDisk(join(folder, 'log'))
-    .list()
-    .find(name => name.endsWith('.log'))
-  return first !== undefined && firstIndexOf(first) > index + 1
+/**
+ * Makes the log go on behind the snapshot. False if it cannot: a log that is damaged or gone is left, with
+ * its old store, to `openLog`, which mends it or refuses to go on without the vote.
+ */
+async function fitLog(
+  folder: string,
+  { index, term, configuration }: SnapshotFacts,
+  segmentBytes?: number,
+): Promise<boolean> {
+  const disk = realLogDisk(join(folder, 'log'))
+  const first = disk.list().find(name => name.endsWith('.log'))
+  if (first === undefined && existsSync(join(folder, 'store.db'))) return false
+  // The member caught up by another leader's log meanwhile, and has cut its own behind the snapshot.
+  if (first !== undefined && firstIndexOf(first) > index + 1) return false
+  const log = new SegmentedLog(disk, segmentBytes)
+  try {
+    await log.openBehindSnapshot({ firstIndex: index, term }, [
+      { index, bytes: encodeConfiguration(configuration) },
+    ])
+    return true
+  } catch (error) {
+    if (isFsError(error, 'CORRUPT')) return false
+    throw error
+  } finally {
+    await log.close()
+  }
 }
 
 function replaceStore(folder: string): void {

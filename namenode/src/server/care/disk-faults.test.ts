@@ -146,14 +146,11 @@ t.test(
     const { group, make, find } = await started(t, config)
     for (const [at, disk] of disks.entries()) {
       await group.stopMember(at + 1)
-      cpSync(group.dataDir(at + 1), disk, { recursive: true })
-      rmSync(group.dataDir(at + 1), { recursive: true })
-      symlinkSync(disk, group.dataDir(at + 1))
+      moveTo(disk, group.dataDir(at + 1))
       await group.startMember(at + 1, config)
     }
     const fill = (id: number, leftBytes: number): Promise<void> => {
-      const { bavail, bsize } = statfsSync(group.dataDir(id))
-      writeFileSync(join(group.dataDir(id), 'filler'), Buffer.alloc(bavail * bsize - leftBytes))
+      fillUp(group.dataDir(id), leftBytes)
       return untilTroubles(group, id, /nearly full/)
     }
     let made = 0
@@ -175,3 +172,39 @@ t.test(
     await t.resolves(group.untilLevel())
   },
 )
+
+t.test(
+  'a snapshot fills the disk neither of the leader nor of the member that needs it',
+  { skip },
+  async t => {
+    const group = await ServedGroup.start(t, 1, WATCHED)
+    await group.enrol(2)
+    await group.stopMember(1)
+    const folders = disks.map(disk => join(disk, 'snapshots'))
+    for (const [at, folder] of folders.entries()) moveTo(folder, group.dataDir(at + 1))
+    await group.startMember(1, WATCHED)
+    await group.clientOf(1, PATIENT_MS).call(mkdir, { path: '/first', mode: 0o755 })
+    for (const [at, folder] of folders.entries()) {
+      // The newcomer has enough to start with, and no more.
+      fillUp(folder, at === 0 ? 16 * MIB : 32 * MIB + 64 * 1024)
+      await t.rejects(group.startMember(2, WATCHED), {
+        code: 'NO_SPACE',
+        message: new RegExp(`member ${at + 1} has no room`),
+      })
+      rmSync(join(folder, 'filler'))
+    }
+    await group.startMember(2, WATCHED)
+    await group.untilMembers('1 2')
+  },
+)
+
+function moveTo(target: string, folder: string): void {
+  cpSync(folder, target, { recursive: true })
+  rmSync(folder, { recursive: true })
+  symlinkSync(target, folder)
+}
+
+function fillUp(folder: string, leftBytes: number): void {
+  const { bavail, bsize } = statfsSync(folder)
+  writeFileSync(join(folder, 'filler'), Buffer.alloc(bavail * bsize - leftBytes))
+}

@@ -10,6 +10,7 @@ import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { wireConfiguration } from '../../cluster/wire-message.ts'
 import type { MemberId } from '../../raft/messages.ts'
 import { type SnapshotOffer, SnapshotSending } from '../../raft/snapshot-transfer.ts'
+import { requireSnapshotRoom } from '../disk-space.ts'
 import type { Foundation } from '../parts.ts'
 
 /** Images at a time, each as large as the store; more: BUSY. */
@@ -33,6 +34,8 @@ export class SnapshotSource {
   readonly #images = new Map<MemberId, Image>()
   readonly #term: number
   #lastNumber = 0
+  /** Images that do not take their room on the disk yet. */
+  #unwritten = 0
 
   constructor(foundation: Foundation) {
     this.#foundation = foundation
@@ -73,14 +76,21 @@ export class SnapshotSource {
     if (this.#images.size >= IMAGES_MAX) throw new FsError('BUSY', `${IMAGES_MAX} snapshots are under way`)
     const number = ++this.#lastNumber
     const path = join(this.#foundation.backups.folder, `snapshot-${this.#term}-${number}`)
-    const image = { path, offer: this.#make(path, number), isBegun: false, cancel: () => undefined }
+    this.#unwritten += 1
+    const offer = this.#make(path, number).finally(() => {
+      this.#unwritten -= 1
+    })
+    const image = { path, offer, isBegun: false, cancel: () => undefined }
     this.#images.set(member, image)
     return image
   }
 
   async #make(path: string, number: number): Promise<SnapshotOffer> {
-    const { replica, checkpointer, backups } = this.#foundation
+    const { replica, checkpointer, backups, folder } = this.#foundation
     const from = replica.leader
+    const figure = (name: string): number => replica.state.db.pragma(name, { simple: true }) as number
+    const storeBytes = (figure('page_count') - figure('freelist_count')) * figure('page_size')
+    await requireSnapshotRoom(folder, storeBytes * this.#unwritten, from)
     await mkdir(backups.folder, { recursive: true })
     const { index, bytes, crc } = await checkpointer.copyTo(path)
     const snapshot = replica.consensus.describe(index)
