@@ -4,14 +4,15 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { layoutOf } from '../home/layout.ts'
-import { Installation, Running, until } from '../testing/installation.ts'
+import { Installation, Running, run, until } from '../testing/installation.ts'
 import { healthOf } from './group-health.ts'
 import { askMembers } from './group-members.ts'
 
 const WAIT_MS = 120_000
 const LOOK_MS = 200
+const HOST = '127.0.0.2'
 
 /** What a command printed; throws if it failed. */
 async function done(installation: Installation, ...words: string[]): Promise<string> {
@@ -29,25 +30,50 @@ function untilSound({ home }: Installation, ids: string): Promise<void> {
   return until(`members ${ids} are sound`, isSound, WAIT_MS)
 }
 
+/** A home with a namenode, and another one from which members join it. */
+function twoHomes(t: Test) {
+  const [first, other] = [new Installation(), new Installation()]
+  const newcomers: Running[] = []
+  t.teardown(async () => {
+    for (const { child } of newcomers) child.kill('SIGKILL')
+    await Promise.all(newcomers.map(({ ended }) => ended))
+    await Promise.all([first.remove(), other.remove()])
+  })
+  const invite = async (): Promise<string[]> => {
+    const [port] = await freePorts(1, HOST)
+    const printed = await done(first, 'admin', 'cluster', 'add', `${HOST}:${port}`)
+    return / (namenode --join.*)/.exec(printed)?.[1]?.replace(' DIR/', ` ${other.home}/`).split(' ') ?? []
+  }
+  const start = (words: string[]): Running => {
+    const newcomer = new Running([...words, '--metrics-port', '0'])
+    newcomers.push(newcomer)
+    return newcomer
+  }
+  return { first, other, invite, start }
+}
+
+/** Signs in, and reaches a project's files with a person's certificate. */
+async function checkPeople(t: Test, installation: Installation): Promise<void> {
+  const link = (await done(installation, 'admin', 'link')).trim()
+  const env = { HOPBINE_HOME: installation.home }
+  for (const line of [`login ${link}`, 'project create lab', 'fs --project lab -mkdir Resources/mine']) {
+    t.match(
+      await run(line.split(' '), { input: 'correct horse battery\n', env }),
+      { code: 0 },
+      line.slice(0, 14),
+    )
+  }
+}
+
 t.test(
   'a single namenode grows: a machine joins with a token, leads, and stops when it is removed',
   async t => {
-    const [first, other] = [new Installation(), new Installation()]
-    let newcomer: Running | undefined
-    t.teardown(async () => {
-      newcomer?.child.kill('SIGKILL')
-      await newcomer?.ended
-      await Promise.all([first.remove(), other.remove()])
-    })
+    const { first, other, invite, start } = twoHomes(t)
     await done(first, 'admin', 'init')
-    await first.up()
-    const host = '127.0.0.2'
-    const [port] = await freePorts(1, host)
-    const printed = await done(first, 'admin', 'cluster', 'add', `${host}:${port}`)
-    const words =
-      / (namenode --join.*)/.exec(printed)?.[1]?.replace(' DIR/', ` ${other.home}/`).split(' ') ?? []
+    await first.up(['--platform', 'on'])
+    const words = await invite()
     t.match(await first.run('admin', 'cluster', 'status'), { code: 1, out: /Member 2 has not joined yet/ })
-    newcomer = new Running([...words, '--metrics-port', '0'])
+    const newcomer = start(words)
     await untilSound(first, '1 2')
     const agree = async () =>
       /^Members 1, 2 agree on all \d+ rows/.test((await first.run('admin', 'verify')).out)
@@ -59,15 +85,41 @@ t.test(
       { code: 0 },
       'client and datanode found it',
     )
-    t.match(readFileSync(join(first.home, 'datanode-1', 'namenodes'), 'utf8'), `2 ${host} ${port}\n`)
+    t.match(
+      readFileSync(join(first.home, 'datanode-1', 'namenodes'), 'utf8'),
+      `2 ${HOST} ${words[words.indexOf('--port') + 1]}\n`,
+    )
     t.match(await done(other, 'fs', '-ls', '/tmp'), /blocks/, 'commands work in a home without `up`')
+    await checkPeople(t, first)
+    t.match(await other.run('platform', '--port', '0'), { code: 1, err: /has no issuer/ })
     t.match(await done(first, 'admin', 'cluster', 'remove', '2'), /has left/)
     t.equal((await newcomer.ended).code, 0)
     t.equal(await done(first, 'fs', '-cat', '/tmp/blocks'), input)
     t.match(await first.run('admin', 'cluster', 'remove', '1'), { code: 1, err: /last voter/ })
     t.match(await first.run('admin', 'cluster', 'add', 'nowhere'), { code: 2, err: /no HOST:PORT/ })
+
+    rmSync(join(other.home, 'namenode'), { recursive: true })
+    t.match(
+      await start(words).ended,
+      { code: 1, err: /does not take this node for a namenode/ },
+      'its certificate and its old token are of no use',
+    )
+    start([...(await invite()), '--election-priority', '2'])
+    await untilSound(first, '1 3')
+    const isTold = async () =>
+      /Member 3 has election priority 2/.test((await first.run('admin', 'cluster', 'status')).out)
+    await until('status tells its priority', isTold, WAIT_MS)
   },
 )
+
+t.test('a home without `admin init` grows on its own machine, and says what other machines need', async t => {
+  const { first, invite, start } = twoHomes(t)
+  await first.up(['--platform', 'on'])
+  t.match(await first.run('admin', 'cluster', 'add', '192.0.2.1:7440'), { code: 1, err: /admin init/ })
+  start(await invite())
+  await untilSound(first, '1 2')
+  t.match(await done(first, 'admin', 'cluster', 'replace', '1', `${HOST}:1`), /only member 1 renews/)
+})
 
 t.test('a wiped member of `up` is replaced, and a backup is restored onto the group', async t => {
   const home = new Installation()

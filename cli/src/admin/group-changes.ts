@@ -1,5 +1,5 @@
 /** What `hopbine admin cluster add | remove | replace` do. The leader does the steps; these ask and tell. */
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pkiFolder } from '@hopbine/common/pki/pki-folder.ts'
 import { addNamenode, listNamenodes, removeNamenode } from '@hopbine/common/protocol/members.ts'
@@ -39,6 +39,13 @@ export async function add(
   replaces = 0,
 ): Promise<Outcome> {
   const { layout, session } = operator
+  // Namenodes of such a home show one another the token, which other machines do not take.
+  const isOneMachine = existsSync(pkiFolder(layout.pkiFolder).oneMachineFile)
+  if (isOneMachine && !/^(127\.[\d.]+|localhost|::1)$/.test(place.host)) {
+    throw new CommandError(
+      'this home is set up for one machine: run `hopbine admin init` and restart it first',
+    )
+  }
   const { id } = await session.call(addNamenode, { ...place, isObserver, replaces })
   const { members, takesTls } = await askMembers(layout)
   // Only a namenode of this home can turn its token into a certificate.
@@ -48,7 +55,7 @@ export async function add(
     own === undefined ? 'HOST:PORT' : `${own.host.includes(':') ? `[${own.host}]` : own.host}:${own.port}`
   const join = token === undefined ? address : `${token}@${address}`
   const words = [`--host ${place.host} --port ${place.port} --data-dir DIR/namenode`]
-  if (!takesTls) words.push(`--token-file ${quoted(layout.tokenFile)}`)
+  if (!takesTls || isOneMachine) words.push(`--token-file ${quoted(layout.tokenFile)}`)
   const sentences = [
     `Member ${id} is awaited. Start it with an empty folder${token ? ', within the hour' : ''}:`,
     `  ${ownCommand()} namenode --join ${join} ${words.join(' ')}`,
@@ -58,7 +65,11 @@ export async function add(
       'It needs a certificate first: run `hopbine admin invite --role namenode` where the issuer is.',
     )
   }
-  if (replaces !== 0) sentences.push(`Member ${replaces} leaves when it has caught up.`)
+  if (replaces !== 0)
+    sentences.push(
+      `Member ${replaces} leaves when it has caught up.`,
+      ...issuerWarning(layout, members, replaces),
+    )
   return { member: id, join, sentences }
 }
 
@@ -74,7 +85,13 @@ export async function remove({ layout, session }: Operator, id: number): Promise
   const slot = memberIds(layout).indexOf(id) + 1
   // One that cannot start would never learn of it, and `up` would go on trying.
   if (slot > 0) writeMembership(layout.memberFolder(slot), { self: id, voters: [], isRemoved: true })
-  return { member: id, sentences: [`Member ${id} has left the group. If it still runs, it stops by itself.`] }
+  return {
+    member: id,
+    sentences: [
+      `Member ${id} has left the group. If it still runs, it stops by itself.`,
+      ...issuerWarning(layout, members, id),
+    ],
+  }
 }
 
 /** Without a place the newcomer gets the old address; a member of `up` is then started by `up`. */
@@ -104,6 +121,16 @@ export async function replace(
   await untilGone(session, id)
   const kept = former === undefined ? [] : [`What was left of its state lies in ${former}.`]
   return { member, sentences: [`Member ${member} has taken the place of member ${id}.`, ...kept] }
+}
+
+/** Other machines renew their certificates at a namenode of the issuer's home. */
+function issuerWarning(layout: HomeLayout, members: readonly MemberAnswer[], leaving: number): string[] {
+  const isLast = members.every(({ id, role }) => (role !== undefined) === (id === leaving))
+  if (!isLast || !existsSync(pkiFolder(layout.pkiFolder).issuerFile)) return []
+  return [
+    `Warning: only member ${leaving} renews the certificates of nodes, and the first may expire in 10 days.`,
+    'Add a member or an observer that runs in this home, at the same address.',
+  ]
 }
 
 /** A member that is only silent still has its folder. Throws BUSY then. */

@@ -1,4 +1,5 @@
 /** What is to be said of a group of namenodes, in sentences and as a table. */
+import { PRIORITY_MAX } from '@hopbine/common/protocol/replicas.ts'
 import { tableLines } from '../output/table.ts'
 import type { GroupAnswer, GroupStatus, MemberAnswer } from './group-members.ts'
 
@@ -13,6 +14,10 @@ export function healthOf({ members, clusterVersion }: GroupAnswer): {
   const leader = members.find(({ status }) => status?.serves)?.status
   const troubles = members.flatMap(member => troublesOf(member, leader))
   const sentences = [headOf(members, leader), ...troubles, ...outlookOf(members, leader)]
+  for (const { id, priority = PRIORITY_MAX } of members) {
+    if (priority < PRIORITY_MAX)
+      sentences.push(`Member ${id} has election priority ${priority} of ${PRIORITY_MAX}.`)
+  }
   if (members.some(({ version }) => version > clusterVersion)) {
     const older = members.filter(({ version, hasJoined }) => hasJoined && version <= clusterVersion)
     for (const { id } of older)

@@ -5,6 +5,7 @@ import { homeProof } from '@hopbine/common/pki/home-proof.ts'
 import { listNamenodes } from '@hopbine/common/protocol/members.ts'
 import type { ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { groupStatus } from '@hopbine/common/protocol/raft.ts'
+import { memberPriority } from '@hopbine/common/protocol/replicas.ts'
 import { RpcClient } from '@hopbine/common/rpc/client.ts'
 import { provenSeed, type Seed } from '@hopbine/common/rpc/server-choice.ts'
 import { CommandError } from '../exit.ts'
@@ -20,6 +21,7 @@ export type MemberAnswer = Listing['members'][number] & {
   /** Its name in this home; undefined: it runs elsewhere. */
   readonly role?: string | undefined
   readonly status?: GroupStatus | undefined
+  readonly priority?: number | undefined
   /** Why it did not answer. */
   readonly reason?: string | undefined
 }
@@ -34,6 +36,7 @@ export interface GroupAnswer {
 
 interface Heard {
   readonly status?: GroupStatus
+  readonly priority?: number | undefined
   readonly listing?: Listing | undefined
   readonly takesTls?: boolean | undefined
   readonly reason?: string
@@ -72,11 +75,11 @@ export async function askMembers(layout: HomeLayout): Promise<GroupAnswer> {
     const { id, host, port, hasJoined } = member
     if (!hasJoined) return member
     const own = local.find(namenode => namenode.id === id)
-    const { status, reason } =
+    const { status, priority, reason } =
       own ?? (await askOne(provenSeed({ address: { host, port } }, await homeProof(layout.home, takesTls))))
     if (status !== undefined && status.self !== id)
       return { ...member, reason: `member ${status.self} has its address` }
-    return { ...member, role: own?.role, status, reason }
+    return { ...member, role: own?.role, status, priority, reason }
   })
   return { clusterVersion: listing?.clusterVersion ?? 0, takesTls, members: await Promise.all(members) }
 }
@@ -89,7 +92,9 @@ async function askOne(seed: Seed): Promise<Heard> {
     const { version, group } = await client.welcome()
     const listing =
       version < listNamenodes.since ? undefined : await client.call(listNamenodes, {}, { signal })
-    return { status, listing, takesTls: group?.takesTls }
+    const rank =
+      version < memberPriority.since ? undefined : await client.call(memberPriority, {}, { signal })
+    return { status, listing, priority: rank?.priority, takesTls: group?.takesTls }
   } catch (error) {
     if (!isFsError(error)) throw error
     if (error.code === 'CANCELLED') return { reason: 'it is silent' }

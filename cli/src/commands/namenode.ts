@@ -1,6 +1,7 @@
 /** `hopbine namenode`: one namenode in the foreground. `hopbine up` starts it like this. */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { PRIORITY_MAX } from '@hopbine/common/protocol/replicas.ts'
 import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import { CommandError } from '../exit.ts'
 import { layoutOf } from '../home/layout.ts'
@@ -62,6 +63,14 @@ export const command = defineCommand({
       value: 'HOST',
       defaultNote: 'the address it listens on',
       sentence: 'By which name or address other members and clients reach it.',
+    },
+    {
+      name: 'election-priority',
+      type: 'count',
+      minimum: 1,
+      maximum: PRIORITY_MAX,
+      default: PRIORITY_MAX,
+      sentence: 'From 1 up to the default; it leads only while no healthy member has a higher one.',
     },
     {
       name: 'hold-version',
@@ -133,6 +142,7 @@ export const command = defineCommand({
           host: values.host,
           port,
           advertisedHost: values['advertised-host'],
+          electionPriority: values['election-priority'],
           holdVersion: values['hold-version'],
           keptLogBytes: values['kept-log-mib'] * 1024 * 1024,
           onRemoved: removal.resolve,

@@ -59,6 +59,9 @@ export const command = defineCommand({
       dataFolder: layout.secretsFolder,
       facts: [`HTTPS by the authority in ${pkiFolder}`],
       async start() {
+        // First: a home that only joined must not be left with a sealing key of its own.
+        const { requireSigner } = await import('@hopbine/platform/ca/service-certificate.ts')
+        requireSigner(pkiFolder)
         if (!existsSync(sealingKeyFile)) ensureToken(sealingKeyFile)
         const { startPlatform } = await import('@hopbine/platform/platform.ts')
         const platform = await startPlatform({

@@ -38,6 +38,16 @@ export async function join(
   if (existsSync(folder.nodeFile)) {
     throw new FsError('ALREADY_EXISTS', `${folder.nodeFile} is there already: this machine has joined`)
   }
+  return certify(folder, token, place, hosts)
+}
+
+/** Like `join`, but a certificate that is there is replaced. */
+export async function certify(
+  folder: PkiFolder,
+  token: Token,
+  place: Place,
+  hosts: readonly string[],
+): Promise<PeerName> {
   makePrivateFolder(folder.path)
   const keyPem = keyIn(folder)
   const root = await findRoot(place, token.fingerprint)

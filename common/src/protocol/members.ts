@@ -76,6 +76,19 @@ export const enrolNamenode = method(
   record({ id: int, members: list(memberAddress) }),
 )
 
+/**
+ * The same for a newcomer that was given a certificate to become a member, with the name in it. When the last
+ * member that enrolled under a name has been removed, certificates of that name count as a datanode's.
+ */
+export const enrolCertifiedNamenode = method(
+  328,
+  'enrolCertifiedNamenode',
+  'write',
+  3,
+  record({ host: text, port: u16, key: text, version: u16, certificateName: text }),
+  enrolNamenode.response,
+)
+
 /** The members as the one asked knows them; any member answers. Empty for a namenode without a group. */
 export const listNamenodes = method(
   327,
@@ -111,5 +124,6 @@ export const MEMBER_METHODS: readonly Method<unknown, unknown>[] = [
   addNamenode,
   removeNamenode,
   enrolNamenode,
+  enrolCertifiedNamenode,
   listNamenodes,
 ]

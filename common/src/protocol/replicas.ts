@@ -55,10 +55,24 @@ export const compareState = method(
 /** Whether a member's disk has its reserve free. */
 export const memberRoom = method(354, 'memberRoom', 'session', 2, nothing, record({ hasRoom: flag }))
 
+/** Election priorities go from 1 to this, which is also the default. */
+export const PRIORITY_MAX = 5
+
+/** A member's election priority, and whether it is free of troubles that should keep it from leading. */
+export const memberPriority = method(
+  355,
+  'memberPriority',
+  'session',
+  3,
+  nothing,
+  record({ priority: int, isFit: flag }),
+)
+
 export const REPLICA_METHODS: readonly Method<unknown, unknown>[] = [
   memberRead,
   stateDigest,
   rebuildState,
   compareState,
   memberRoom,
+  memberPriority,
 ]

@@ -5,9 +5,10 @@
  *   1  first: sessions, files, directories, blocks, change feed
  *   2  members that join and leave, resumable snapshots; `hello` names the members of the group;
  *      reads at any member, comparison of states
+ *   3  the roster knows the certificates of members that join; election priorities
  *
  * A group also has a cluster version, below which it keeps new commands out of its log: see
  * namenode/src/raft/cluster-version.ts.
  */
-export const PROTOCOL_VERSION = 2
+export const PROTOCOL_VERSION = 3
 export const PROTOCOL_VERSION_OLDEST = 1

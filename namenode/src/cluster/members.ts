@@ -63,8 +63,9 @@ export class Members {
     return this.all.find(member => member.id === id)
   }
 
+  /** Also true of the numbers that a restore skipped: the next row behind them is a removed one. */
   isRemoved(id: MemberId): boolean {
-    return this.#options.roster().some(row => row.id === id && row.part === 'removed')
+    return this.#options.roster().find(row => row.id >= id)?.part === 'removed'
   }
 
   /** A member, this one included, said where it listens, or another one reaches it there. */

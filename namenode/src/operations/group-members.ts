@@ -1,11 +1,12 @@
 /** Changes of the roster. They only say what is wanted: see cluster/steering.ts for how it comes about. */
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { isPeerId } from '@hopbine/common/pki/peer-name.ts'
 import * as methods from '@hopbine/common/protocol/members.ts'
-import { method } from '@hopbine/common/protocol/method.ts'
+import { method, type RequestOf, type ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { memberAddress } from '@hopbine/common/protocol/session.ts'
 import { int, list, nothing, record, u16 } from '@hopbine/common/wire/codec.ts'
 import { FOUNDER_KEY, type MemberRow, type Roster } from '../store/tables/roster.ts'
-import type { CommandContext } from '../store/tx.ts'
+import type { CommandContext, Tx } from '../store/tx.ts'
 import { plainWrite, type WriteOperation } from './operation.ts'
 
 /** Members of one group, reserved numbers included; more: INVALID_ARGUMENT. */
@@ -32,20 +33,15 @@ const addNamenode = plainWrite(
   ALWAYS,
 )
 
-const enrolNamenode = plainWrite(
-  methods.enrolNamenode,
-  ({ roster }, context, { host, port, key, version }) => {
-    requireOperator(context)
-    if (!/^[0-9a-f]{32}$/.test(key)) throw new FsError('INVALID_ARGUMENT', 'a key has 32 hexadecimal digits')
-    if (version < roster.version) {
-      const what = `the cluster is at version ${roster.version} and this namenode at ${version}`
-      throw new FsError('VERSION_MISMATCH', `${what}: upgrade it, then join again`)
-    }
-    const known = roster.present.find(row => row.key === key) ?? reservedAt(roster, host, port)
-    if (known === undefined) requirePlace(roster, host, port, 0)
-    const row: MemberRow = { id: roster.nextId, host, port, part: 'voter', replaces: 0, ...known, key }
-    roster.put(row)
-    return { id: row.id, members: roster.present.filter(member => member.key !== '') }
+const enrolNamenode = plainWrite(methods.enrolNamenode, enrol, ALWAYS)
+
+const enrolCertifiedNamenode = plainWrite(
+  methods.enrolCertifiedNamenode,
+  (tx, context, request) => {
+    if (!isPeerId(request.certificateName)) throw new FsError('INVALID_ARGUMENT', 'no node has such a name')
+    const enrolled = enrol(tx, context, request)
+    tx.roster.noteCertificate(enrolled.id, request.certificateName)
+    return enrolled
   },
   ALWAYS,
 )
@@ -86,7 +82,30 @@ export const raiseVersion = plainWrite(
   },
 )
 
-export const ROSTER_WRITES: readonly WriteOperation[] = [addNamenode, enrolNamenode, removeNamenode]
+export const ROSTER_WRITES: readonly WriteOperation[] = [
+  addNamenode,
+  enrolNamenode,
+  enrolCertifiedNamenode,
+  removeNamenode,
+]
+
+function enrol(
+  { roster }: Tx,
+  context: CommandContext,
+  { host, port, key, version }: RequestOf<typeof methods.enrolNamenode>,
+): ResponseOf<typeof methods.enrolNamenode> {
+  requireOperator(context)
+  if (!/^[0-9a-f]{32}$/.test(key)) throw new FsError('INVALID_ARGUMENT', 'a key has 32 hexadecimal digits')
+  if (version < roster.version) {
+    const what = `the cluster is at version ${roster.version} and this namenode at ${version}`
+    throw new FsError('VERSION_MISMATCH', `${what}: upgrade it, then join again`)
+  }
+  const known = roster.present.find(row => row.key === key) ?? reservedAt(roster, host, port)
+  if (known === undefined) requirePlace(roster, host, port, 0)
+  const row: MemberRow = { id: roster.nextId, host, port, part: 'voter', replaces: 0, ...known, key }
+  roster.put(row)
+  return { id: row.id, members: roster.present.filter(member => member.key !== '') }
+}
 
 function requireOperator({ superuser }: CommandContext): void {
   if (!superuser) throw new FsError('NOT_PERMITTED', 'only a superuser may change the group of namenodes')

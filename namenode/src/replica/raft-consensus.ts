@@ -62,6 +62,8 @@ export interface GroupOptions {
   /** Where the log ended before it was mended. */
   readonly promised?: LogEnd | undefined
   readonly leaseReads?: boolean | undefined
+  /** See `Settings.priority`. */
+  readonly priority?: number
   /** An entry that was sound cannot be read any more: the log must be opened again, which mends it. */
   onLogDamaged?(): void
 }
@@ -125,7 +127,11 @@ export class RaftConsensus implements Consensus {
     })
     this.#core = new RaftCore({
       id: group?.self ?? SELF,
-      settings: { ...DEFAULT_SETTINGS, leaseMs: group?.leaseReads ? LEASE_MS : 0 },
+      settings: {
+        ...DEFAULT_SETTINGS,
+        priority: group?.priority ?? 1,
+        leaseMs: group?.leaseReads ? LEASE_MS : 0,
+      },
       hardState: group?.promised === undefined ? hardState : { ...hardState, promised: group.promised },
       log:
         group === undefined

@@ -21,7 +21,7 @@ import { messageOf } from '../cluster/wire-message.ts'
 import { type MemberId, NOBODY } from '../raft/messages.ts'
 import { type CareConfig, MemberCare } from './care/member-care.ts'
 import { Certificates } from './certificates.ts'
-import { DATANODE_CALLS } from './datanode-calls.ts'
+import { DATANODE_CALLS, REMOVED_MEMBER_CALLS } from './datanode-calls.ts'
 import { dispatchGroupCall } from './group/group-calls.ts'
 import { groupReport } from './group-report.ts'
 import type { Foundation, Parts } from './parts.ts'
@@ -97,6 +97,14 @@ export class Door implements RpcService {
     return this.#members.has(connection)
   }
 
+  /** Whether a namenode's certificate belongs to no present member, but did to one that was removed. */
+  isOfRemovedMember(peer: TlsPeer | undefined): boolean {
+    return (
+      peer?.name.role === 'namenode' &&
+      this.#foundation.replica.state.roster.isFormerCertificate(peer.name.id)
+    )
+  }
+
   /** What whoever needs the leader is told. */
   notLeader(): FsError {
     const { replica, members } = this.#foundation
@@ -130,6 +138,9 @@ export class Door implements RpcService {
     }
     const { role } = peer.name
     if (role === PERSON_ROLE) return this.#people.principalOf(peer, this.#service !== undefined)
+    if (this.isOfRemovedMember(peer)) {
+      return { user: 'removed-member', groups: ['datanode'], superuser: true, calls: REMOVED_MEMBER_CALLS }
+    }
     if (role === 'namenode') return this.#operator
     if (role !== 'datanode') throw new FsError('UNAUTHENTICATED', `no ${role} is let in`, { reason: 'role' })
     return { user: 'datanode', groups: ['datanode'], superuser: true, calls: DATANODE_CALLS }
@@ -168,10 +179,13 @@ export class Door implements RpcService {
     }
     if (!header.principal.superuser) throw new FsError('NOT_PERMITTED', 'members speak as superusers')
     this.#requireShard(header.shard)
+    if (header.principal.calls === REMOVED_MEMBER_CALLS) return
     this.#members.add(connection)
     const message = messageOf(tellMember.request.decode(payload).message)
     // The member that had this address before is spoken to until it has been replaced.
     if (message.to !== members.self) return
+    // One from before a restore may lead a later term of another history.
+    if (members.isRemoved(message.from)) return
     this.#heardMs.set(message.from, host.clock.monotonicMs())
     if (this.care.room.takes(message)) replica.step(message)
   }

@@ -16,6 +16,8 @@ import { readMembership, setAside, writeMembership } from './membership.ts'
 
 /** How far ids and indexes jump: more than any cluster draws between two backups. */
 const GAP = 2 ** 32
+/** The same for numbers of members, where nothing tells which were given out after the backup. */
+const MEMBER_GAP = 100
 
 export interface Restored {
   /** Log index that the backup stands for. */
@@ -77,6 +79,8 @@ function renewRoster(path: string, idMax: number, count: number): number[] {
     const roster = new Roster(db)
     const blank = { host: '', port: 0, replaces: 0, key: FOUNDER_KEY }
     if (idMax >= roster.nextId) roster.put({ ...blank, id: idMax, part: 'removed' })
+    if (count === 0 && roster.all.length > 0)
+      roster.put({ ...blank, id: roster.nextId + MEMBER_GAP - 1, part: 'removed' })
     const ids = Array.from({ length: count }, (_, at) => roster.nextId + at)
     for (const id of ids) roster.put({ ...blank, id, part: 'voter' })
     roster.raiseVersion(PROTOCOL_VERSION)

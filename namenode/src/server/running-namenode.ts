@@ -3,6 +3,7 @@
  * hands leadership over before it stops.
  */
 
+import { FsError } from '@hopbine/common/base/errors.ts'
 import { CertificateKeeper } from '@hopbine/common/pki/certificate-keeper.ts'
 import { RpcServer } from '@hopbine/common/rpc/server.ts'
 import type { TlsServing } from '@hopbine/common/rpc/tls-acceptor.ts'
@@ -47,6 +48,7 @@ export class RunningNamenode {
   readonly #onFatal: (error: Error) => void
   /** Counts leaderships, so that one that ended while it began is known as such. */
   #leaderships = 0
+  #isStopping = false
 
   constructor(config: ListenConfig, foundation: Foundation, onFatal: (error: Error) => void) {
     this.#config = config
@@ -89,12 +91,14 @@ export class RunningNamenode {
 
   /** The group made this member its leader. */
   lead(): void {
-    if (this.#foundation.members === undefined) return
+    if (this.#foundation.members === undefined || this.#isStopping) return
     this.#begin(++this.#leaderships).catch(this.#onFatal)
   }
 
-  /** Members came, went or moved: sessions are told. */
+  /** Members came, went or moved: sessions are told, and those of removed members must connect again. */
   announceGroup(): void {
+    const ended = new FsError('UNAVAILABLE', 'the member that joined with this certificate was removed')
+    this.#server.refuse(ended, ({ peer }) => !this.door.isOfRemovedMember(peer))
     this.#server.announceGroup()
   }
 
@@ -110,11 +114,13 @@ export class RunningNamenode {
 
   async stop(): Promise<void> {
     await this.#handOverBeforeStop()
+    this.#isStopping = true
     this.door.care.stop()
     const parts = this.door.leading
     if (parts !== undefined) endLeadership(parts)
-    await this.#keeper?.stop()
+    // In the same turn: nothing may be served by a leadership that has ended.
     await this.#server.close()
+    await this.#keeper?.stop()
     await this.#foundation.metrics.stop()
   }
 
@@ -123,18 +129,16 @@ export class RunningNamenode {
     if (members !== undefined) await inheritMarks(replica, folder, logger)
     const parts = beginLeadership(this.#config, this.#foundation)
     await parts.housekeeping.checkSpace()
-    if (leadership !== this.#leaderships) return endLeadership(parts)
+    if (leadership !== this.#leaderships || this.#isStopping) return endLeadership(parts)
     this.door.lead(parts)
     this.#foundation.logger.info({ term: this.#foundation.replica.term }, 'leads')
   }
 
-  /** To the voter that has most of the log; a stop does not fail because nobody takes over. */
+  /** A stop does not fail because nobody takes over. */
   async #handOverBeforeStop(): Promise<void> {
     const { replica, members, logger } = this.#foundation
     if (members === undefined || !replica.isLeader) return
-    const { configuration, matchedOf } = replica.consensus
-    const others = configuration.voters.filter(id => id !== members.self)
-    const [best] = others.sort((a, b) => matchedOf(b) - matchedOf(a))
+    const best = this.door.care.succession.successor
     if (best === undefined) return
     try {
       await handOver(replica, best)

@@ -4,7 +4,14 @@
  */
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
-import { compareState, memberRoom, rebuildState, stateDigest } from '@hopbine/common/protocol/replicas.ts'
+import {
+  compareState,
+  memberPriority,
+  memberRoom,
+  PRIORITY_MAX,
+  rebuildState,
+  stateDigest,
+} from '@hopbine/common/protocol/replicas.ts'
 import type { RequestHeader, ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import type { Reader } from '@hopbine/common/wire/reader.ts'
 import { NOBODY } from '../../raft/messages.ts'
@@ -15,8 +22,10 @@ import { MemberReads } from './member-reads.ts'
 import { Peers } from './peers.ts'
 import { CHECK_PACE, type CheckPace, StateCheck } from './state-check.ts'
 import { StateDigests } from './state-digests.ts'
+import { Succession } from './succession.ts'
 
 export interface CareConfig {
+  readonly electionPriority?: number | undefined
   readonly reserveBytes?: number
   /** How often the leader of a group compares the members' states. */
   readonly checkPace?: CheckPace
@@ -52,6 +61,8 @@ export class MemberCare {
   readonly reads: MemberReads
   readonly room: DiskRoom
   readonly check: StateCheck
+  readonly succession: Succession
+  readonly #priority: number
   readonly #foundation: Foundation
   readonly #door: Serving
   readonly #peers: Peers
@@ -74,6 +85,8 @@ export class MemberCare {
     this.catchUp = new CatchUp(replica, host.timers)
     this.reads = new MemberReads(foundation, this.catchUp, () => door.notLeader())
     this.room = new DiskRoom(foundation, peers, config.reserveBytes)
+    this.#priority = config.electionPriority ?? PRIORITY_MAX
+    this.succession = new Succession(foundation, peers, this.#priority)
     this.check = new StateCheck({
       foundation,
       peers,
@@ -118,7 +131,7 @@ export class MemberCare {
 
   /** False for a method that is not about replicas. */
   dispatch(connection: ServerConnection, header: RequestHeader, payload: Reader): boolean {
-    if (header.method < stateDigest.id || header.method > memberRoom.id) return false
+    if (header.method < stateDigest.id || header.method > memberPriority.id) return false
     const serves = <Req, Res>(method: Method<Req, Res>, answer: (request: Req) => Promise<Res>): boolean => {
       if (header.method !== method.id) return false
       if (!header.principal.superuser) throw new FsError('NOT_PERMITTED', `${method.name} is for superusers`)
@@ -132,6 +145,7 @@ export class MemberCare {
       return true
     }
     return (
+      serves(memberPriority, async () => ({ priority: this.#priority, isFit: this.#present.length === 0 })) ||
       serves(memberRoom, async () => {
         await this.room.measure()
         return { hasRoom: this.room.hasRoom }
@@ -194,8 +208,13 @@ export class MemberCare {
     const { replica, snapshots } = this.#foundation
     if (replica.isRetired && replica.leader !== NOBODY) snapshots?.need(replica.leader)
     const { leading } = this.#door
-    if (leading === undefined) this.room.follow()
-    else this.#guard('free-space-unknown', this.room.lead(leading))
+    if (leading === undefined) {
+      this.room.follow()
+      this.succession.follow()
+    } else {
+      this.#guard('free-space-unknown', this.room.lead(leading))
+      this.#guard('priorities-unknown', this.succession.lead())
+    }
   }
 
   /** What fails is tried again at a later look. */

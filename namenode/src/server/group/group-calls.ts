@@ -2,6 +2,7 @@
 import { FsError } from '@hopbine/common/base/errors.ts'
 import {
   addNamenode,
+  enrolCertifiedNamenode,
   enrolNamenode,
   introduceMember,
   listNamenodes,
@@ -13,7 +14,9 @@ import type { Reader } from '@hopbine/common/wire/reader.ts'
 import type { Foundation } from '../parts.ts'
 
 const CALLS: ReadonlySet<number> = new Set(
-  [introduceMember, listNamenodes, addNamenode, enrolNamenode, removeNamenode].map(({ id }) => id),
+  [introduceMember, listNamenodes, addNamenode, enrolNamenode, enrolCertifiedNamenode, removeNamenode].map(
+    ({ id }) => id,
+  ),
 )
 
 /** True if it was answered. Changes of the roster are only looked at: they go on to the leader's service. */
@@ -32,17 +35,17 @@ export function dispatchGroupCall(
     return true
   }
   if (steward === undefined) {
-    const newcomer = [addNamenode, enrolNamenode].find(({ id }) => id === method)?.request.decode(payload)
+    const newcomer = [addNamenode, enrolNamenode, enrolCertifiedNamenode]
+      .find(({ id }) => id === method)
+      ?.request.decode(payload)
     if (!newcomer?.port) throw new FsError('INVALID_ARGUMENT', 'this namenode has no group')
     growIntoGroup()
     throw new FsError('BUSY', 'this namenode is becoming a group')
   }
   if (method === introduceMember.id) {
-    connection.respondAtOnce(
-      header,
-      introduceMember.response,
-      steward.introduced(introduceMember.request.decode(payload)),
-    )
+    const isTrusted = principal.calls === undefined
+    const answer = steward.introduced(introduceMember.request.decode(payload), isTrusted)
+    connection.respondAtOnce(header, introduceMember.response, answer)
     return true
   }
   if (replica.isLeader) steward.requireRoster()

@@ -1,6 +1,7 @@
 /** Puts together what a namenode has only as a member of a group. */
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Timers } from '@hopbine/common/base/host.ts'
+import { PRIORITY_MAX } from '@hopbine/common/protocol/replicas.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import { type ListedMember, type Member, Members } from '../../cluster/members.ts'
 import { Transport } from '../../cluster/transport.ts'
@@ -24,6 +25,8 @@ export interface GroupConfig {
   readonly holdVersion?: number | undefined
   /** As leader it answers reads without asking the others while its lease lasts, if all members say so. */
   readonly leaseReads?: boolean
+  /** From 1 to `PRIORITY_MAX`, the default: a member leads only while no fit one has a higher priority. */
+  readonly electionPriority?: number | undefined
   /** Default 32 MiB. */
   readonly logSegmentBytes?: number
   /** Called when this member was removed from its group: the namenode should be stopped. */
@@ -53,6 +56,7 @@ export function groupMemberOf(
       self,
       voters,
       leaseReads: config.leaseReads,
+      priority: (config.electionPriority ?? PRIORITY_MAX) / PRIORITY_MAX,
       onLogDamaged: reopen,
       send: (message: Message) => transport.send(state.meta.shard, message),
     },

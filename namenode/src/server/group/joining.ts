@@ -5,9 +5,9 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { FsError } from '@hopbine/common/base/errors.ts'
+import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { readIfThere, writeWhole } from '@hopbine/common/pki/pki-folder.ts'
-import { enrolNamenode } from '@hopbine/common/protocol/members.ts'
+import { enrolCertifiedNamenode, enrolNamenode } from '@hopbine/common/protocol/members.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { Member } from '../../cluster/members.ts'
@@ -22,9 +22,14 @@ type Place = Omit<Member, 'id'>
 /**
  * Gets an empty folder its number in a group; its next start fetches the state. A folder that has a number
  * keeps it. Throws ALREADY_EXISTS for the folder of a namenode without a group, and what `enrolNamenode`
- * does.
+ * does. `certificateName`: of a certificate that is to be a member's only until this member is removed.
  */
-export async function enrol(dataDir: string, group: Pick<RpcCaller, 'call'>, own: Place): Promise<number> {
+export async function enrol(
+  dataDir: string,
+  group: Pick<RpcCaller, 'call'>,
+  own: Place,
+  certificateName?: string,
+): Promise<number> {
   const known = readMembership(dataDir)
   if (known !== undefined) return known.self
   if (existsSync(join(dataDir, 'shard-0', 'store.db'))) {
@@ -34,7 +39,14 @@ export async function enrol(dataDir: string, group: Pick<RpcCaller, 'call'>, own
   const keyFile = join(dataDir, 'joining.key')
   const key = readIfThere(keyFile) ?? randomBytes(16).toString('hex')
   writeWhole(keyFile, key)
-  const { id, members } = await group.call(enrolNamenode, { ...own, key, version: PROTOCOL_VERSION })
+  const request = { ...own, key, version: PROTOCOL_VERSION }
+  const { id, members } = await (certificateName === undefined
+    ? group.call(enrolNamenode, request)
+    : group.call(enrolCertifiedNamenode, { ...request, certificateName }).catch((error: unknown) => {
+        if (!isFsError(error, 'VERSION_MISMATCH') && !isFsError(error, 'UNKNOWN_METHOD')) throw error
+        // A dead member keeps the cluster version from rising, so replacing it must work without.
+        return group.call(enrolNamenode, request)
+      }))
   writeMembership(dataDir, { self: id, voters: [], seeds: members, isNew: true })
   rmSync(keyFile)
   return id

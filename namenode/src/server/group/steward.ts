@@ -63,9 +63,13 @@ export class Steward {
     })
   }
 
-  introduced({ from, to }: RequestOf<typeof introduceMember>): ResponseOf<typeof introduceMember> {
+  /** A caller that is not trusted only learns whether it was removed. */
+  introduced(
+    { from, to }: RequestOf<typeof introduceMember>,
+    isTrusted: boolean,
+  ): ResponseOf<typeof introduceMember> {
     const { members, version } = this.#options
-    const isMeant = to === members.self && from.id !== members.self
+    const isMeant = isTrusted && to === members.self && from.id !== members.self
     if (isMeant) members.introduce(from)
     this.#noteMembers()
     const reached = isMeant ? members.others.filter(({ id }) => this.#versionOf(id) > 0) : []

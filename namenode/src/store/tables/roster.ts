@@ -1,5 +1,5 @@
 /**
- * The `namenode`, `cluster_version` and `configuration` tables with their copy in memory: who is meant to
+ * The tables of the group of namenodes, with their copy in memory: who is meant to
  * belong to the group, and where. Who votes at this moment is Raft's configuration, which the leader steers
  * towards these rows.
  */
@@ -13,6 +13,10 @@ CREATE TABLE IF NOT EXISTS namenode (
   part     TEXT NOT NULL CHECK (part IN ('voter', 'observer', 'leaving', 'removed')),
   replaces INTEGER NOT NULL,    -- the member that leaves when this one has caught up; 0: nobody
   join_key TEXT NOT NULL        -- of the folder that took this number; '': only reserved so far
+) STRICT;
+CREATE TABLE IF NOT EXISTS namenode_certificate (
+  id   INTEGER PRIMARY KEY REFERENCES namenode (id),
+  name TEXT NOT NULL            -- in the certificate that it joined with; renewals keep it
 ) STRICT;
 CREATE TABLE IF NOT EXISTS cluster_version (
   id      INTEGER PRIMARY KEY CHECK (id = 1),
@@ -43,6 +47,8 @@ export class Roster {
   readonly #setVersion
   readonly #getConfiguration
   readonly #setConfiguration
+  readonly #setCertificate
+  readonly #holders
   #rows: readonly MemberRow[]
   #version: number
 
@@ -56,6 +62,10 @@ export class Roster {
       'SELECT log_index AS "index", bytes FROM configuration',
     )
     this.#setConfiguration = db.prepare('INSERT OR REPLACE INTO configuration VALUES (1, ?, ?)')
+    this.#setCertificate = db.prepare('INSERT OR REPLACE INTO namenode_certificate VALUES (?, ?)')
+    this.#holders = db.prepare<[string], Pick<MemberRow, 'part'>>(
+      'SELECT part FROM namenode_certificate JOIN namenode USING (id) WHERE name = ?',
+    )
     this.#rows = this.#select.all()
     this.#version = db.prepare<[], number>('SELECT version FROM cluster_version').pluck().get() ?? 1
   }
@@ -90,6 +100,16 @@ export class Roster {
   put({ id, host, port, part, replaces, key }: MemberRow): void {
     this.#upsert.run(id, host, port, part, replaces, key)
     this.#rows = this.#select.all()
+  }
+
+  noteCertificate(id: number, name: string): void {
+    this.#setCertificate.run(id, name)
+  }
+
+  /** Members joined with certificates of this name, and all of them have been removed. */
+  isFormerCertificate(name: string): boolean {
+    const holders = this.#holders.all(name)
+    return holders.length > 0 && holders.every(({ part }) => part === 'removed')
   }
 
   /** It never goes back. */
