@@ -27,7 +27,7 @@ export interface LogDisk {
   rename(from: string, to: string): void
 }
 
-const ZEROS = Buffer.alloc(1024 * 1024)
+const ZEROS = Buffer.alloc(2 * 1024 * 1024)
 
 export function realLogDisk(folder: string): LogDisk {
   fs.mkdirSync(folder, { recursive: true })
@@ -39,6 +39,8 @@ export function realLogDisk(folder: string): LogDisk {
       try {
         for (let at = 0; at < bytes; at += ZEROS.length) {
           await handle.write(ZEROS, 0, Math.min(ZEROS.length, bytes - at), at)
+          // Piece by piece: a commit waits for whatever the disk is writing.
+          await handle.datasync()
         }
         await handle.sync()
       } finally {

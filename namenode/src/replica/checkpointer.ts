@@ -1,11 +1,13 @@
 /**
  * Keeps the WAL and the log bounded. A worker copies the bulk of the WAL into the database; then, between two
- * transactions, the replica's own connection copies the small rest and truncates it. Only what such a synced
- * checkpoint holds may be cut from the log.
+ * transactions, the replica's own connection copies the small rest and starts the WAL over. Only what such a
+ * synced checkpoint holds may be cut from the log.
  */
-import { statSync } from 'node:fs'
+import { closeSync, fdatasync, openSync, statSync } from 'node:fs'
+import { promisify } from 'node:util'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
+import Database from 'better-sqlite3'
 import { Piscina } from 'piscina'
 import type { DiskTask, StoreCopy } from './disk-work.ts'
 import type { Replica } from './replica.ts'
@@ -18,9 +20,26 @@ const WAL_REST_BYTES = 4 * 1024 * 1024
 const WAL_BYTES_MAX = 256 * 1024 * 1024
 /** A stop leaves a larger WAL to the next start rather than keep its caller waiting, in bytes. */
 const WAL_STOP_BYTES = 16 * 1024 * 1024
+/** Starting the worker costs 0.2 s of CPU, so a busy shard keeps it. In milliseconds. */
+const WORKER_IDLE_MS = 20_000
 const LOOK_MS = 500
 /** A quiet shard is checkpointed after so long, so that a restart replays little, in milliseconds. */
 const QUIET_MS = 30_000
+
+/** A busy shard writes over its WAL: giving the file's space back and taking it again stalls the disk. */
+type Ending = 'RESTART' | 'TRUNCATE'
+/** What SQLite says of a checkpoint; `log` and `checkpointed` count pages. */
+type CheckpointResult = Record<'busy' | 'log' | 'checkpointed', number>
+
+export interface CheckpointerOptions {
+  readonly replica: Replica
+  /** Of the database. */
+  readonly path: string
+  readonly host: Host
+  readonly logger: Logger
+  /** An fsync failed. The kernel may have dropped the pages, so only a start from the WAL is safe. */
+  readonly onFatal: (error: Error) => void
+}
 
 export class Checkpointer {
   readonly #replica: Replica
@@ -28,31 +47,42 @@ export class Checkpointer {
   readonly #logger: Logger
   readonly #pool: Piscina
   readonly #host: Host
+  readonly #onFatal: (error: Error) => void
+  /** Asks how full the WAL is, which the replica's connection cannot within a transaction. */
+  readonly #gauge: Database.Database
+  /** Of the database file. Open until the end: closing it drops SQLite's locks on that file. */
+  readonly #descriptor: number
   readonly #cancel: () => void
   #running: Promise<void> | undefined
   #lastMs: number
   #copies = 0
+  #hasFailed = false
+  #lookedAtIndex = 0
   /** Last entry that the database file holds durably, without WAL and log. */
   durableIndex: number
 
-  constructor(replica: Replica, path: string, host: Host, logger: Logger) {
+  constructor({ replica, path, host, logger, onFatal }: CheckpointerOptions) {
     this.#replica = replica
     this.#path = path
     this.#host = host
     this.#logger = logger
+    this.#onFatal = onFatal
+    this.#gauge = new Database(path)
+    this.#descriptor = openSync(path, 'r')
     this.#pool = new Piscina({
       filename: new URL('./disk-work.ts', import.meta.url).href,
       name: 'runDiskTask',
       minThreads: 0,
       maxThreads: 1,
-      idleTimeout: 1_000,
+      idleTimeout: WORKER_IDLE_MS,
     })
     this.#lastMs = host.clock.monotonicMs()
-    // Opening replayed and committed; until the first truncation only the log vouches for it.
+    // Opening replayed and committed; until the first checkpoint only the log vouches for it.
     this.durableIndex = 0
     this.#cancel = host.timers.every(LOOK_MS, () => this.#look())
   }
 
+  /** Size of the file, in use or not. */
   get walBytes(): number {
     return statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0
   }
@@ -60,15 +90,6 @@ export class Checkpointer {
   /** A checkpoint is under way: background work that writes much should wait. */
   get isRunning(): boolean {
     return this.#running !== undefined
-  }
-
-  /** Checkpoints now, or joins the one that runs. */
-  run(): Promise<void> {
-    this.#running ??= this.#checkpoint().finally(() => {
-      this.#running = undefined
-      this.#lastMs = this.#host.clock.monotonicMs()
-    })
-    return this.#running
   }
 
   /** Writes a consistent copy of the store to `target`, with at least what is applied now. */
@@ -88,42 +109,64 @@ export class Checkpointer {
     this.#cancel()
     await this.#running
     await this.#pool.destroy()
-    if (this.walBytes > WAL_STOP_BYTES) return false
-    this.truncate()
-    return true
+    const isSmall = !this.#hasFailed && this.#measure().restBytes <= WAL_STOP_BYTES
+    this.#gauge.close()
+    if (isSmall) this.#finish('TRUNCATE')
+    closeSync(this.#descriptor)
+    return isSmall
   }
 
-  /**
-   * Copies what is left and truncates the WAL; the log before it may go then. Blocks for the size of the
-   * rest.
-   */
-  truncate(): void {
+  /** How much of the WAL is in use, and how much of that the database file lacks. */
+  #measure(): { usedBytes: number; restBytes: number } {
+    const [{ log, checkpointed }] = this.#gauge.pragma('wal_checkpoint(NOOP)') as [CheckpointResult]
+    const pageBytes = this.#gauge.pragma('page_size', { simple: true }) as number
+    return { usedBytes: log * pageBytes, restBytes: (log - checkpointed) * pageBytes }
+  }
+
+  /** Copies what is left, and blocks for that; the log before it may go then. */
+  #finish(ending: Ending): void {
     this.#replica.commit()
     const index = this.#replica.machine.committedIndex
-    const [result] = this.#replica.state.db.pragma('wal_checkpoint(TRUNCATE)') as [{ busy: number }]
-    if (result.busy !== 0) return
+    const [{ busy }] = this.#replica.state.db.pragma(`wal_checkpoint(${ending})`) as [CheckpointResult]
+    if (busy !== 0) return
     this.durableIndex = index
     this.#replica.cutLog(index)
   }
 
   #look(): void {
-    const { walBytes } = this
-    const quiet = this.#host.clock.monotonicMs() - this.#lastMs > QUIET_MS && walBytes > 0
-    if (walBytes < WAL_START_BYTES && !quiet) return
-    this.run().catch((error: Error) => this.#logger.error({ message: error.message }, 'checkpoint-failed'))
+    const { appliedIndex } = this.#replica.machine
+    const isIdle = appliedIndex === this.#lookedAtIndex
+    this.#lookedAtIndex = appliedIndex
+    if (this.isRunning || this.#hasFailed || this.walBytes === 0) return
+    const { usedBytes, restBytes } = this.#measure()
+    const isFull = usedBytes >= WAL_START_BYTES && restBytes > 0
+    if (!isFull && this.#host.clock.monotonicMs() - this.#lastMs <= QUIET_MS) return
+    this.#running = this.#checkpoint(isIdle ? 'TRUNCATE' : 'RESTART')
+      .catch((error: NodeJS.ErrnoException) => this.#failed(error))
+      .finally(() => {
+        this.#running = undefined
+        this.#lastMs = this.#host.clock.monotonicMs()
+      })
   }
 
-  async #checkpoint(): Promise<void> {
+  async #checkpoint(ending: Ending): Promise<void> {
     const task: DiskTask = { kind: 'checkpoint', path: this.#path }
-    for (;;) {
-      // The file only grows until it is truncated, so its size tells what came meanwhile.
-      const before = this.walBytes
+    for (let before = Number.POSITIVE_INFINITY; ; ) {
       this.#replica.commit()
       await this.#pool.run(task)
-      const after = this.walBytes
-      if (after - before < WAL_REST_BYTES || after > WAL_BYTES_MAX) break
+      // SQLite syncs the file only when it has caught up, which under load would be on the event loop.
+      await promisify(fdatasync)(this.#descriptor)
+      const { usedBytes, restBytes } = this.#measure()
+      if (restBytes < WAL_REST_BYTES || restBytes >= before || usedBytes > WAL_BYTES_MAX) break
+      before = restBytes
     }
-    // A copy reads the WAL: truncating would hold the event loop until it is done.
-    if (this.#copies === 0) this.truncate()
+    // A copy reads the WAL: starting it over would hold the event loop until the copy is done.
+    if (this.#copies === 0) this.#finish(ending)
+  }
+
+  #failed(error: NodeJS.ErrnoException): void {
+    this.#logger.error({ message: error.message }, 'checkpoint-failed')
+    this.#hasFailed = error.syscall === 'fdatasync' || error.code === 'SQLITE_IOERR_FSYNC'
+    if (this.#hasFailed) this.#onFatal(error)
   }
 }

@@ -23,11 +23,18 @@ export async function runDiskTask(task: DiskTask): Promise<StoreCopy | undefined
   const db = new Database(task.path)
   try {
     if (task.kind === 'checkpoint') db.pragma('wal_checkpoint(PASSIVE)')
-    else db.prepare('VACUUM INTO ?').run(task.target)
+    else copy(db, task.target)
   } finally {
     db.close()
   }
   return task.kind === 'copy' ? describeCopy(task.target) : undefined
+}
+
+/** No copy outlives this process, and one fsync of it all would keep the log waiting for the disk. */
+function copy(db: Database.Database, target: string): void {
+  db.pragma('synchronous = OFF')
+  db.prepare('VACUUM INTO ?').run(target)
+  db.pragma('synchronous = NORMAL')
 }
 
 /** Only the copy knows its index: the writer went on while the worker was starting. */
@@ -44,6 +51,7 @@ async function describeCopy(path: string): Promise<StoreCopy> {
 /** CRC32C of a whole file. */
 export async function checksumOf(path: string): Promise<number> {
   let crc = 0
-  for await (const piece of createReadStream(path)) crc = crc32c(piece as Buffer, crc)
+  for await (const piece of createReadStream(path, { highWaterMark: 1024 * 1024 }))
+    crc = crc32c(piece as Buffer, crc)
   return crc
 }

@@ -118,7 +118,7 @@ async function startLocked(
     keptLogBytes: config.keptLogBytes,
     ...(member === undefined ? {} : { group: { ...member.group, promised: promiseOf(folder) } }),
   })
-  const checkpointer = new Checkpointer(replica, databasePath, host, logger)
+  const checkpointer = new Checkpointer({ replica, path: databasePath, host, logger, onFatal })
   const holdSeconds = config.backupHoldSeconds ?? DAY_SECONDS
   const serves = (): boolean => running?.door.leading !== undefined
   const foundation: Foundation = {
