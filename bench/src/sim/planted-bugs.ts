@@ -140,8 +140,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'stalled-leader-stays',
     sentence: 'a leader whose disk does not answer keeps leading',
     file: `${CORE}/raft-core.ts`,
-    text: '|| this.#handout.isDiskStalled) this',
-    instead: ') this',
+    text: ' && !this.#handout.isDiskStalled) return',
+    instead: ') return',
   },
   {
     name: 'acknowledged-before-stored',

@@ -183,7 +183,7 @@ export class Connection {
   #planFlush(): void {
     if (this.#flushPlanned) return
     this.#flushPlanned = true
-    setImmediate(() => this.#flush())
+    setImmediate(() => this.flush())
   }
 
   /** Ends the connection; waiting calls are rejected with `reason`. */
@@ -230,7 +230,8 @@ export class Connection {
     writer.patchU32(start, writer.position - start - 4)
   }
 
-  #flush(): void {
+  /** Sends what has gathered now, not at the end of the turn. */
+  flush(): void {
     this.#flushPlanned = false
     if (this.#closed !== undefined || this.#outgoing.position === 0) return
     this.#outgoing = sendGathered(this.#socket, this.#outgoing)

@@ -63,6 +63,7 @@ export class Transport {
   readonly #groups = new Map<number, Attached>()
   readonly #cancelTicks: () => void
   #ticks = 0
+  #isTicking = false
 
   constructor(options: TransportOptions) {
     this.#options = options
@@ -115,6 +116,17 @@ export class Transport {
     lane?.send(shard, wireMessage(message))
   }
 
+  /**
+   * What was sent leaves now, not a turn later. Except in the turn of a tick, whose heartbeats share a write.
+   */
+  flush(): void {
+    if (this.#isTicking) return
+    for (const { control, log } of this.#peers.values()) {
+      control.connection?.flush()
+      log.connection?.flush()
+    }
+  }
+
   close(): void {
     this.#cancelTicks()
     this.#groups.clear()
@@ -123,6 +135,10 @@ export class Transport {
 
   #tick(): void {
     for (const { group } of this.#groups.values()) group.onTick()
+    this.#isTicking = true
+    setImmediate(() => {
+      this.#isTicking = false
+    })
     this.#ticks += 1
     if (this.#ticks % INTRODUCTION_TICKS !== 0) return
     for (const peer of this.#peers.values()) this.#introduceTo(peer)

@@ -26,6 +26,10 @@ export class Handout {
     return this.#writes.isStalled
   }
 
+  get isWriting(): boolean {
+    return this.#writes.isWriting
+  }
+
   tick(): void {
     this.#writes.tick()
   }
@@ -38,11 +42,13 @@ export class Handout {
     const isPromiseNews = hardState.promised !== given.promised
     const hasChanged = isVoteNews || isPromiseNews || hardState.commit !== given.commit
     const isCommitNews = log.appliable > this.#givenCommitted
-    const hasWork = hasChanged || isCommitNews || log.hasUnhanded || this.snapshot !== undefined
+    // Group commit: a leader's proposals gather while its disk is busy, however many reads ask for a Ready.
+    const hasEntries = log.hasUnhanded && !(isLeader && this.isWriting)
+    const hasWork = hasChanged || isCommitNews || hasEntries || this.snapshot !== undefined
     if (!hasWork && !this.#state.hasOutput) return undefined
-    if (log.hasUnhanded && isLeader) tracer?.ownAppend('Send', log.lastIndex)
+    if (hasEntries && isLeader) tracer?.ownAppend('Send', log.lastIndex)
     tracer?.event('Ready')
-    const entries = log.takeUnhanded()
+    const entries = hasEntries ? log.takeUnhanded() : []
     const { snapshot } = this
     const mustSync = entries.length > 0 || snapshot !== undefined || isVoteNews
     if (mustSync) this.#writes.noteBegun()

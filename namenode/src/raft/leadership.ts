@@ -29,7 +29,6 @@ export class Leadership {
   readonly reads: Reads
   readonly #uncommitted = new UncommittedBytes()
   #ticksSinceHeartbeat = 0
-  #ticksSinceQuorum = 0
   #successor: MemberId | undefined
   #ticksOfHandover = 0
   /** The commit index at the last two ticks, the earlier one first. */
@@ -125,26 +124,34 @@ export class Leadership {
     return this.#uncommitted.total
   }
 
-  /** Sends what waited for the end of the turn. */
-  flush(): void {
+  /** Sends what waited for the end of the turn. Entries leave in the batches in which the disk gets them. */
+  flush(isWriting: boolean): void {
     this.#uncommitted.mark(this.#state.log.lastIndex)
     if (this.reads.wantsRound) this.#heartbeat()
-    this.#replication.sendAll()
+    if (!isWriting || !this.#state.log.hasUnhanded) this.#replication.sendAll()
   }
 
   /** False if the leader must step down: it heard from no quorum for an election time (thesis 6.2). */
   tick(): boolean {
     const { electionTicks, heartbeatTicks } = this.#state.settings
     this.#committedAtTicks = [...this.#committedAtTicks.slice(-1), this.#state.log.committed]
-    this.#ticksSinceQuorum += 1
-    if (this.#ticksSinceQuorum >= electionTicks) {
-      this.#ticksSinceQuorum = 0
-      if (!this.#heardFromQuorum()) return false
-    }
+    this.#replication.tick()
+    if (!this.#heardFromQuorum()) return false
     if (this.#successor !== undefined) this.#tickHandover(electionTicks)
     this.#ticksSinceHeartbeat += 1
     if (this.#ticksSinceHeartbeat >= heartbeatTicks) this.#heartbeat()
     return true
+  }
+
+  /**
+   * The last word of a leader that must step down. Its followers may still hear it, and would wait out an
+   * election time of their own: the one with the longest log is asked to stand now (thesis 3.10).
+   */
+  nameSuccessor(): void {
+    const { id: self, membership } = this.#state
+    const matched = (id: MemberId): number => this.progressOf(id)?.matched ?? 0
+    const [to] = membership.inForce.voters.filter(id => id !== self).sort((a, b) => matched(b) - matched(a))
+    if (to !== undefined) this.#state.send({ type: 'timeout-now', to })
   }
 
   /** True once the leader has committed a configuration without itself (paper, section 6). */
@@ -193,12 +200,7 @@ export class Leadership {
   #heardFromQuorum(): boolean {
     const { id: self, membership } = this.#state
     const heard = (id: MemberId): boolean => id === self || this.progressOf(id)?.isActive === true
-    const isHeard = hasQuorum(membership.inForce, heard)
-    for (const id of [...membership.inForce.voters, ...membership.inForce.outgoing]) {
-      const progress = this.progressOf(id)
-      if (progress !== undefined) progress.isActive = false
-    }
-    return isHeard
+    return hasQuorum(membership.inForce, heard)
   }
 
   #heartbeat(): void {

@@ -25,10 +25,10 @@ export class Progress {
   /** The one message of `probe` is on its way. */
   #isProbing = false
   #snapshotIndex = 0
-  /** The highest commit index that it was told. */
-  toldCommit = 0
-  /** It was heard since the leader last looked. */
-  isActive = true
+  /** Ticks since it was heard. */
+  #silentTicks = 0
+  /** Ticks for which it has lacked entries without acknowledging any, or being asked. */
+  #stuckTicks = 0
   /** The last round of heartbeats that it answered. */
   answeredRound = 0
 
@@ -60,15 +60,37 @@ export class Progress {
     return this.#inFlight.length >= inFlightMessagesMax || this.#inFlightBytes >= inFlightBytesMax
   }
 
+  /** It was heard within an election time. */
+  get isActive(): boolean {
+    return this.#silentTicks < this.#settings.electionTicks
+  }
+
+  /** Entries or their answers are overdue: a message may have been lost. */
+  get isStuck(): boolean {
+    return this.#state === 'replicate' && this.#stuckTicks > 0
+  }
+
+  /** The leader's log ends at `lastIndex`. */
+  tick(lastIndex: number): void {
+    this.#silentTicks += 1
+    if (this.#matched < lastIndex) this.#stuckTicks += 1
+  }
+
+  noteHeard(): void {
+    this.#silentTicks = 0
+  }
+
   /** An append message left that ends with entry `lastIndex`. */
-  noteSent(lastIndex: number, bytes: number, commit: number): void {
-    this.toldCommit = Math.max(this.toldCommit, Math.min(commit, lastIndex))
+  noteSent(lastIndex: number, bytes: number): void {
     if (this.#state === 'probe') {
       this.#isProbing = true
       return
     }
     assert(this.#state === 'replicate', 'nothing is sent beside a snapshot')
-    if (lastIndex < this.#next) return
+    if (lastIndex < this.#next) {
+      this.#stuckTicks = 0
+      return
+    }
     this.#next = lastIndex + 1
     this.#inFlight.push({ lastIndex, bytes })
     this.#inFlightBytes += bytes
@@ -80,6 +102,7 @@ export class Progress {
       this.#inFlightBytes -= (this.#inFlight.shift() as InFlight).bytes
     }
     const isNews = index > this.#matched
+    if (isNews) this.#stuckTicks = 0
     this.#matched = Math.max(this.#matched, index)
     this.#next = Math.max(this.#next, this.#matched + 1)
     const isThere = this.#state === 'snapshot' && this.#matched >= this.#snapshotIndex
@@ -106,7 +129,7 @@ export class Progress {
 
   /** It answered a heartbeat: a probe that went unanswered so long was lost. */
   noteHeartbeat(round: number): void {
-    this.isActive = true
+    this.noteHeard()
     this.answeredRound = Math.max(this.answeredRound, round)
     this.#isProbing = false
   }

@@ -119,8 +119,9 @@ export class RaftCore {
     this.#state.nowMs = nowMs
     this.#handout.tick()
     if (this.#leadership !== undefined) {
-      if (!this.#leadership.tick() || this.#handout.isDiskStalled) this.#becomeFollower(this.term, NOBODY)
-      return
+      if (this.#leadership.tick() && !this.#handout.isDiskStalled) return
+      this.#leadership.nameSuccessor()
+      return this.#becomeFollower(this.term, NOBODY)
     }
     if (this.#patience.tick()) this.campaign()
   }
@@ -241,7 +242,7 @@ export class RaftCore {
 
   /** What there is to do, or undefined if there is nothing. */
   ready(): Ready | undefined {
-    this.#leadership?.flush()
+    this.#leadership?.flush(this.#handout.isWriting)
     return this.#handout.take(this.#leadership !== undefined)
   }
 

@@ -245,3 +245,42 @@ t.test('a leader takes it back when a follower lost what it acknowledged, and se
   leader.step({ ...stored, index: 5 })
   t.equal(leader.core.matchedOf(2), 5)
 })
+
+/** A leader whose two followers have its first entry. */
+function followedLeader(): TestMember {
+  const leader = new TestMember({}).elect(2)
+  for (const from of [2, 3]) leader.step({ ...answer, from, term: 1, index: 1 })
+  return leader
+}
+
+t.test('a commit goes with the next heartbeat, not in a message of its own', async t => {
+  const leader = followedLeader()
+  t.equal(leader.core.committed, 1)
+  t.same(leader.sent, [])
+  t.match(leader.tick(1).take('heartbeat'), [{ commit: 1 }, { commit: 1 }])
+})
+
+t.test('reads are confirmed while the disk is busy, and do not cut the next batch up', async t => {
+  const leader = followedLeader()
+  leader.isDiskStuck = true
+  for (let token = 1; token <= 4; token++) {
+    leader.core.propose(new Uint8Array(1))
+    leader.core.read(token, leader.nowMs)
+    leader.settle().step({ type: 'heartbeat-response', from: 2, to: 1, term: 1, round: token })
+  }
+  t.equal(leader.readys.flatMap(({ reads }) => reads).length, 4)
+  const sizes = (): number[] => leader.take('append').map(({ entries }) => entries.length)
+  t.same(sizes(), [1, 1])
+  leader.save()
+  leader.settle()
+  t.same(sizes(), [3, 3])
+})
+
+t.test('a leader that hears nobody steps down one election time later, and names a successor', async t => {
+  const leader = followedLeader().tick(3)
+  leader.core.propose(new Uint8Array(1))
+  leader.settle().step({ ...answer, from: 3, term: 1, index: 2 })
+  t.equal(leader.tick(9).core.role, 'leader')
+  t.equal(leader.tick(1).core.role, 'follower')
+  t.match(leader.take('timeout-now'), [{ to: 3 }])
+})

@@ -1,7 +1,8 @@
 /**
  * How a leader brings its log to the other members (paper 5.3; thesis 10.2): everything that one turn
  * proposed leaves in one message a member, several messages are under way at a time, and a refusal passes a
- * whole term over. The leader's own disk writes meanwhile.
+ * whole term over. The leader's own disk writes meanwhile. A commit is no message of its own: it goes with
+ * the next entries or heartbeat.
  */
 import { membersOf, quorumReached } from './configuration.ts'
 import type { MemberState } from './member-state.ts'
@@ -40,6 +41,10 @@ export class Replication {
     )
   }
 
+  tick(): void {
+    for (const progress of this.#members.values()) progress.tick(this.#state.log.lastIndex)
+  }
+
   /** Sends each member what it lacks, as far as its window is open. */
   sendAll(): void {
     for (const [id, progress] of this.#members) this.#sendTo(id, progress)
@@ -55,7 +60,7 @@ export class Replication {
 
   /** True if the member has more of the log than was known. */
   noteAppendResponse(progress: Progress, response: AppendResponse): boolean {
-    progress.isActive = true
+    progress.noteHeard()
     if (response.accepted) return progress.noteAccepted(response.index)
     const { log } = this.#state
     if (response.hasLost) progress.noteLost(response.hintIndex)
@@ -65,11 +70,10 @@ export class Replication {
 
   /**
    * A member that answers heartbeats and still lacks entries may have lost a message: an append that only
-   * asks tells.
+   * asks tells. Once a tick at most, since reads may cause thousands of heartbeats a second.
    */
   askAfterHeartbeat(id: MemberId, progress: Progress): void {
-    if (progress.matched >= this.#state.log.lastIndex || progress.state !== 'replicate') return
-    this.#sendEntries(id, progress, [])
+    if (progress.isStuck) this.#sendEntries(id, progress, [])
   }
 
   #sendTo(id: MemberId, progress: Progress): void {
@@ -80,9 +84,7 @@ export class Replication {
       if (entries === undefined) return
       this.#sendEntries(id, progress, entries)
     }
-    if (progress.isPaused) return
-    const news = Math.min(log.committed, progress.next - 1)
-    if (progress.toldCommit < news || progress.state === 'probe') this.#sendEntries(id, progress, [])
+    if (progress.state === 'probe' && !progress.isPaused) this.#sendEntries(id, progress, [])
   }
 
   #sendEntries(to: MemberId, progress: Progress, entries: readonly Entry[]): void {
@@ -93,7 +95,7 @@ export class Replication {
     const commit = log.committed
     this.#state.send({ type: 'append', to, prevIndex, prevTerm, entries, commit })
     const bytes = entries.reduce((sum, { data }) => sum + data.length, 0)
-    progress.noteSent(prevIndex + entries.length, bytes, commit)
+    progress.noteSent(prevIndex + entries.length, bytes)
   }
 
   /** What it needs next is gone: only the state itself helps (paper, section 7). */

@@ -25,6 +25,10 @@ export class WriteWatch {
     this.#ticks = this.#underWay > 0 ? this.#ticks + 1 : 0
   }
 
+  get isWriting(): boolean {
+    return this.#underWay > 0
+  }
+
   get isStalled(): boolean {
     return this.#ticks >= this.#settings.diskTicks
   }

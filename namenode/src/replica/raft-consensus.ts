@@ -59,6 +59,8 @@ export interface GroupOptions {
   readonly appliedIndex: number
   /** Encodes the message before it returns: the bytes of entries are only lent. It may get lost. */
   send(message: Message): void
+  /** What was sent is waited for: it should leave before this process does anything else. */
+  flush?(): void
   /** Where the log ended before it was mended. */
   readonly promised?: LogEnd | undefined
   readonly leaseReads?: boolean | undefined
@@ -288,7 +290,8 @@ export class RaftConsensus implements Consensus {
 
   #noteStep(): void {
     this.#noteRole()
-    this.#tellCommitted()
+    // A follower applies when it has answered and its disk is at work: the leader waits only for those.
+    if (this.isLeader) this.#tellCommitted()
     this.#plan(true)
   }
 
@@ -321,6 +324,7 @@ export class RaftConsensus implements Consensus {
     setImmediate(() => {
       this.#isPlanned = false
       this.#takeReady()
+      this.#tellCommitted()
     })
   }
 
@@ -329,11 +333,16 @@ export class RaftConsensus implements Consensus {
     const ready = this.#core.ready()
     if (ready === undefined) return
     assert(ready.snapshot === undefined, 'a snapshot that is needed is fetched before it is stepped')
-    for (const message of ready.messages) this.#group?.send(message)
+    this.#send(ready.messages)
     for (const { token, index } of ready.reads) this.#reads.settle(token, index)
     for (const token of ready.droppedReads) this.#reads.settle(token, undefined)
     if (ready.mustSync || this.#writer.isBusy) this.#writer.save(ready)
     else this.#finish(ready)
+  }
+
+  #send(messages: readonly Message[]): void {
+    for (const message of messages) this.#group?.send(message)
+    if (messages.length > 0) this.#group?.flush?.()
   }
 
   /** What the log forgot, or cannot read, only a snapshot can bring. */
@@ -359,7 +368,7 @@ export class RaftConsensus implements Consensus {
 
   /** What the Ready asked for is on the disk. */
   #finish(ready: Ready): void {
-    for (const message of ready.promises) this.#group?.send(message)
+    this.#send(ready.promises)
     this.#core.advance(ready)
     this.#noteRole()
     this.#tellCommitted()

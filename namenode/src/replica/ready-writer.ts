@@ -58,7 +58,7 @@ export class ReadyWriter {
 
   /** Takes over what the Ready holds: its proposals lie in the batches until they are stored. */
   save(ready: Ready): void {
-    const frames = this.#options.batches.take(ready.entries)
+    const frames = ready.entries.length === 0 ? [] : this.#options.batches.take(ready.entries)
     this.#queue.push({ ready, frames, from: ready.entries[0]?.index, hasBegun: false })
     if (!this.#isBusy) this.#begin()
   }
@@ -129,7 +129,12 @@ export class ReadyWriter {
       if (error !== null) return onFailed(error)
       batches.release(log.lastIndex)
       this.#isBusy = false
-      for (const { ready } of jobs) {
+      // Readys that store nothing have only waited for their turn.
+      const storing = this.#queue.findIndex(({ ready }) => ready.mustSync)
+      for (const { ready } of [
+        ...jobs,
+        ...this.#queue.splice(0, storing < 0 ? this.#queue.length : storing),
+      ]) {
         const { mark } = ready
         onSaved({ ...ready, mark: { ...mark, index: Math.min(mark.index, log.lastIndex) } })
       }

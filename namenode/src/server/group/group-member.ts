@@ -59,6 +59,7 @@ export function groupMemberOf(
       priority: (config.electionPriority ?? PRIORITY_MAX) / PRIORITY_MAX,
       onLogDamaged: reopen,
       send: (message: Message) => transport.send(state.meta.shard, message),
+      flush: () => transport.flush(),
     },
     stewardOf: (serving: Pick<StewardOptions, 'replica' | 'serves' | 'onChanged'>) =>
       new Steward({ ...serving, logger, members, transport, version, host, onRemoved }),
