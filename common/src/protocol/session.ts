@@ -85,4 +85,6 @@ export const PUSH = {
   recallLocks: 10,
   /** Members of the server's group came, went or moved. Payload: `serverGroup`. */
   group: 20,
+  /** The server lives, but has too many requests of this connection to read a ping. No payload. */
+  alive: 21,
 } as const

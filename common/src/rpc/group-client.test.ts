@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { FsError } from '../base/errors.ts'
+import { IN_FLIGHT_PER_CONNECTION_MAX } from '../base/limits.ts'
 import { method } from '../protocol/method.ts'
+import { PUSH } from '../protocol/session.ts'
 import { record, u32 } from '../wire/codec.ts'
 import type { Reader } from '../wire/reader.ts'
 import { RpcClient } from './client.ts'
@@ -136,4 +138,19 @@ t.test('what is told without an answer arrives, and garbage ends the connection'
   connection.tell(add, { by: 1 })
   await new Promise(resolve => setTimeout(resolve, 200))
   t.equal(closed?.code, 'UNKNOWN_METHOD')
+})
+
+t.test('a leader that is too busy to read a ping is not left, and gets no write twice', async t => {
+  const { members, client } = await served(t)
+  const [leader] = members as [Member]
+  Object.assign(leader, { isDeaf: true, ownGroup: { self: 1, members: [], takesTls: false } })
+  await client.welcome()
+  const calls = Array.from({ length: IN_FLIGHT_PER_CONNECTION_MAX }, () => client.call(add, { by: 1 }))
+  // Longer than a silent server is waited for.
+  let signs = 15
+  await Promise.race([
+    new Promise<void>(resolve => client.listen(PUSH.alive, () => --signs === 0 && resolve())),
+    Promise.allSettled(calls),
+  ])
+  t.equal(leader.asked, IN_FLIGHT_PER_CONNECTION_MAX)
 })

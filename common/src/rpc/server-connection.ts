@@ -9,7 +9,7 @@ import { assert } from '../base/assert.ts'
 import { ERRORS, FsError, isFsError } from '../base/errors.ts'
 import { FRAME_BYTES_MAX, IN_FLIGHT_PER_CONNECTION_MAX, OUTGOING_BYTES_MAX } from '../base/limits.ts'
 import type { TlsPeer } from '../pki/credentials.ts'
-import { addPrincipal, hello, ping } from '../protocol/session.ts'
+import { addPrincipal, hello, PUSH, ping } from '../protocol/session.ts'
 import { failure } from '../protocol/types.ts'
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_OLDEST } from '../protocol/version.ts'
 import type { Codec, ValueOf } from '../wire/codec.ts'
@@ -43,6 +43,8 @@ const FLUSH_BYTES = 256 * 1024
 const LINGER_MS = 2_000
 /** A connection that has not said hello by then is closed, in milliseconds. */
 const HELLO_MS = 10_000
+/** Between two signs of life on a connection that is not read from, in milliseconds. */
+const ALIVE_MS = 100
 
 export class ServerConnection {
   readonly transport: Transport
@@ -63,6 +65,7 @@ export class ServerConnection {
   #isUnconfirmed = false
   readonly #principals: Principal[] = []
   readonly #helloTimer: NodeJS.Timeout
+  #aliveTimer: NodeJS.Timeout | undefined
   /** It asked what needs no hello, which is done once. */
   #wasAdmitted = false
   #inFlight = 0
@@ -189,8 +192,7 @@ export class ServerConnection {
     this.#socket.destroy()
   }
 
-  #begin(kind: number, header: { id: number; method: number }): number {
-    const writer = this.#outgoing
+  #begin(kind: number, header: { id: number; method: number }, writer = this.#outgoing): number {
     const start = writer.position
     writer.u32(0)
     writer.u8(kind)
@@ -342,6 +344,18 @@ export class ServerConnection {
   #pause(): void {
     this.#paused = true
     this.#socket.pause()
+    this.#aliveTimer ??= setTimeout(() => this.#showLife(), ALIVE_MS).unref()
+  }
+
+  /** A client of a group would take the silence for death, and send all its requests once more. */
+  #showLife(): void {
+    this.#aliveTimer = undefined
+    if (!this.#paused || !this.#open || this.#service.ownGroup === undefined) return
+    const writer = new Writer(32)
+    this.#begin(FRAME_KIND.push, { id: 0, method: PUSH.alive }, writer)
+    writer.patchU32(0, writer.position - 4)
+    if (this.#socket.writableLength === 0) this.#socket.write(writer.copy())
+    this.#pause()
   }
 
   #pauseIfFull(): void {
