@@ -27,6 +27,7 @@ const options = [
     sentence: "Mount this project's datasets, with the rights of who is signed in.",
   },
   asOption,
+  { name: 'subdir', type: 'text', value: 'PATH', sentence: 'Another way to give PATH.' },
   { name: 'detach', type: 'flag', sentence: 'Return once it is mounted and serve in the background.' },
   { name: 'read-only', type: 'flag', sentence: 'Refuse every change with EROFS.' },
   {
@@ -104,7 +105,10 @@ export const command = defineCommand({
   async run({ values, positionals }) {
     const directory = resolve(positionals.at(-1) as string)
     const layout = layoutOf(homeOf(values.home))
-    const { connect, path } = await sourceOf(values, layout.home, positionals.at(-2))
+    if (values.subdir !== undefined && positionals.length > 1) {
+      throw new UsageError('give PATH either before DIR or with --subdir, not both')
+    }
+    const { connect, path } = await sourceOf(values, layout.home, values.subdir ?? positionals.at(-2))
     const [passwdFile, groupFile] = [values['passwd-file'], values['group-file']].map(tableAt)
     if (values.detach) {
       const { startDetached } = await import('../mount/detach.ts')
@@ -114,7 +118,7 @@ export const command = defineCommand({
         'group-file': groupFile,
         socket: values.socket.map(path => resolve(path)),
       }
-      const args = [...wordsOf({ ...values, ...paths }, layout.home), path, directory]
+      const args = [...wordsOf({ ...values, ...paths, subdir: undefined }, layout.home), path, directory]
       const state = await startDetached(layout, args)
       process.stderr.write(`${path} is mounted at ${state.directory} (process ${state.process.pid})\n`)
       return EXIT.ok

@@ -248,7 +248,7 @@ function blockOptions(source: Source, blockId: number, offset: number, call: Cal
 }
 
 /** The member list and capability that came with the extents. */
-function blockOf(window: Window, blockId: number): LocatedBlock {
+export function blockOf(window: Window, blockId: number): LocatedBlock {
   const block = window.blocks.get(blockId)
   if (block === undefined) throw new FsError('BAD_FRAME', `the namenode named no place for block ${blockId}`)
   return block

@@ -150,6 +150,8 @@ export class Mount {
       openFiles: nodes.openCount,
       handles: handles.count,
       heldBytes: this.#context.writeMemory.bytes,
+      serverCopiedBytes: this.#context.copies.serverBytes,
+      stridedReads: this.#context.stridedReads.figures,
       locks: this.#context.parts.locks.figures(),
       invalidations: this.#invalidator.figures(),
       accessTimesLost: this.#context.parts.accessTimes.lost,

@@ -11,7 +11,7 @@ t.test('the protocol changes only together with its version', async t => {
     .slice(0, 16)
   t.same(
     [BLOCK_VERSION, digest],
-    [1, 'f6661295467fdf05'],
+    [2, 'b9f1b734dc709dee'],
     'append fields, add a version line, then note the new digest',
   )
 })

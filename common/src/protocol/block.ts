@@ -10,6 +10,7 @@
  *   write → ready; then any of packet (answered by ack when written, several at once) and sync → synced; and
  *           at last seal → sealed or end → ended, which frees the connection
  *   read  → data …, the last one flagged
+ *   copy  → copying …, sealed
  *   stat  → statAnswer        list → listAnswer
  *
  * Anything may be answered by a failure, which ends the request; while it streams a write, it ends the
@@ -19,14 +20,15 @@
  */
 import { FsError } from '../base/errors.ts'
 import { bytes, flag, int, list, record, u32, type ValueOf } from '../wire/codec.ts'
-import { datanodeAddress, failure } from './types.ts'
+import { datanodeAddress, failure, locatedBlock } from './types.ts'
 
 /**
  * Version of the block protocol; both sides use the lower of their newest ones.
  *
  *   1  first: write, sync, seal, read, stat, list
+ *   2  copy; a datanode of version 1 answers it with BAD_FRAME
  */
-export const BLOCK_VERSION = 1
+export const BLOCK_VERSION = 2
 export const BLOCK_VERSION_OLDEST = 1
 
 const MAGIC = 0x4b4c4248
@@ -48,6 +50,7 @@ export const BLOCK_FRAME = {
   read: 6,
   stat: 7,
   list: 8,
+  copy: 9,
   ready: 33,
   ack: 34,
   synced: 35,
@@ -56,6 +59,7 @@ export const BLOCK_FRAME = {
   data: 38,
   statAnswer: 39,
   listAnswer: 40,
+  copying: 41,
   failure: 48,
 } as const
 
@@ -94,6 +98,12 @@ export const readRequest = record({
   length: int,
 })
 export const data = record({ offset: int, crcs: list(u32), last: flag })
+
+/**
+ * Asks a datanode that holds `source` to write that range into the new block `target` and seal it. `copying`
+ * tells how much was sent, as a sign of life.
+ */
+export const copyRequest = record({ source: readRequest, target: locatedBlock })
 
 export const statRequest = record({ capability: bytes, blockId: int, generation: int, group: u32 })
 export const statAnswer = record({ length: int, syncedLength: int, generation: int, sealed: flag })
@@ -165,6 +175,7 @@ export const BLOCK_RECORDS = {
   progress,
   readRequest,
   data,
+  copyRequest,
   statRequest,
   statAnswer,
   listRequest,

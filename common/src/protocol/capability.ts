@@ -62,7 +62,7 @@ interface Pads {
 const padsByKey = new WeakMap<Uint8Array, Pads>()
 
 /**
- * Encodes and signs. `chain`: the members behind the first, for a write. Keep `key` in one object: what is
+ * Encodes and signs. `chain`: the members of the block, for a write. Keep `key` in one object: what is
  * prepared for it is found again by identity.
  */
 export function mintCapability(

@@ -58,7 +58,7 @@ export class SmallNamenode implements RpcService {
     const { group = 7, generation = 1, mode = 3 } = change
     const { expirySeconds = Math.floor(Date.now() / 1000) + 60, epoch = this.capabilityEpoch } = change
     const fields = { blockId, generation, group, mode, principal: 'tester', expirySeconds, epoch }
-    const capability = mintCapability(this.capabilityKey, fields, members.slice(1))
+    const capability = mintCapability(this.capabilityKey, fields, members)
     return { blockId, generation, group, members: [...members], capability }
   }
 

@@ -1,6 +1,6 @@
 /**
- * The new block of a rewrite: a stream to every member that the namenode chose, as a client would send it, so
- * that a rewrite makes as many copies as any write. One call at a time; after a failure only `close`.
+ * The new block of a rewrite or copy: a stream to every member that the namenode chose, as a client would
+ * send it, so it has as many replicas as any. One call at a time; after a failure only `close`.
  */
 import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'

@@ -8,6 +8,7 @@ import { PACKET_BYTES_MAX } from '@hopbine/common/protocol/block.ts'
 import type { DatanodeAddress, LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import { chunksTouched } from '@hopbine/common/wire/chunk-crc.ts'
 import type { BlockService } from '../server/service.ts'
+import type { BlockName } from '../store/layout.ts'
 import { PeerReader } from './peer-reader.ts'
 
 export class BlockSource {
@@ -22,7 +23,7 @@ export class BlockSource {
 
   /** Fills `target` from `offset` of the block on. Throws what the last copy asked failed with. */
   async read(block: LocatedBlock, offset: number, target: Buffer): Promise<void> {
-    if (await this.#readOwn(block, offset, target)) return
+    if (await readOwn(this.#service, block, offset, target)) return
     let failure = new FsError('BLOCK_NOT_FOUND', `no other member has block ${block.blockId}`)
     for (const node of block.members) {
       if (node.nodeId === this.#nodeId) continue
@@ -46,44 +47,49 @@ export class BlockSource {
     this.#peers.clear()
   }
 
-  /** False when there is no copy here, or none that is good and long enough. */
-  async #readOwn({ blockId, group }: LocatedBlock, offset: number, target: Buffer): Promise<boolean> {
-    const { store } = this.#service
-    const name = { blockId, group }
-    try {
-      const held = await store.use(name)
-      try {
-        for (let at = 0; at < target.length; ) {
-          const from = offset + at
-          // A piece ends where the block's megabytes end, so that it and its chunks fit into one buffer.
-          const to = Math.min(offset + target.length, from - (from % PACKET_BYTES_MAX) + PACKET_BYTES_MAX)
-          const view = held.file.view()
-          if (to > view.length) return false
-          const memory = store.buffers.take(chunksTouched(from, to - from) * CHECKSUM_CHUNK_BYTES)
-          try {
-            const { bytes } = await held.file.read(view, from, to, memory)
-            bytes.copy(target, at)
-          } finally {
-            store.buffers.give(memory)
-          }
-          at += to - from
-        }
-        return true
-      } finally {
-        held.release()
-      }
-    } catch (error) {
-      if (isFsError(error, 'CORRUPT')) await this.#service.foundBad(name, error)
-      else if (!isFsError(error, 'BLOCK_NOT_FOUND')) throw error
-      return false
-    }
-  }
-
   async #peer(node: DatanodeAddress): Promise<PeerReader> {
     const known = this.#peers.get(node.nodeId)
     if (known?.isOpen) return known
     const peer = await PeerReader.connect(node)
     this.#peers.set(node.nodeId, peer)
     return peer
+  }
+}
+
+/** Fills `target` from this datanode's copy. False when there is none that is good and long enough. */
+export async function readOwn(
+  service: BlockService,
+  { blockId, group }: BlockName,
+  offset: number,
+  target: Buffer,
+): Promise<boolean> {
+  const { store } = service
+  const name = { blockId, group }
+  try {
+    const held = await store.use(name)
+    try {
+      for (let at = 0; at < target.length; ) {
+        const from = offset + at
+        // A piece ends where the block's megabytes end, so that it and its chunks fit into one buffer.
+        const to = Math.min(offset + target.length, from - (from % PACKET_BYTES_MAX) + PACKET_BYTES_MAX)
+        const view = held.file.view()
+        if (to > view.length) return false
+        const memory = store.buffers.take(chunksTouched(from, to - from) * CHECKSUM_CHUNK_BYTES)
+        try {
+          const { bytes } = await held.file.read(view, from, to, memory)
+          bytes.copy(target, at)
+        } finally {
+          store.buffers.give(memory)
+        }
+        at += to - from
+      }
+      return true
+    } finally {
+      held.release()
+    }
+  } catch (error) {
+    if (isFsError(error, 'CORRUPT')) await service.foundBad(name, error)
+    else if (!isFsError(error, 'BLOCK_NOT_FOUND')) throw error
+    return false
   }
 }

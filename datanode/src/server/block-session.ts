@@ -6,6 +6,7 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import {
   BLOCK_FRAME,
   BLOCK_LIST_MAX,
+  copyRequest,
   heldBlocks,
   listAnswer,
   listRequest,
@@ -22,6 +23,7 @@ import type { Reader } from '@hopbine/common/wire/reader.ts'
 import { Writer } from '@hopbine/common/wire/writer.ts'
 import { WriteRequest } from '../pipeline/write-request.ts'
 import type { BlockListing } from './block-listing.ts'
+import { serveCopy } from './copy-request.ts'
 import { ReadRequest } from './read-request.ts'
 import type { BlockRequest, BlockService } from './service.ts'
 
@@ -78,6 +80,8 @@ export class BlockSession implements ChannelHandler {
       this.#run(request, this.#read(channel, request, copied(readRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.write) {
       this.#run(request, this.#openWrite(channel, request, copied(writeRequest.decode(head))))
+    } else if (kind === BLOCK_FRAME.copy) {
+      this.#run(request, this.#copy(channel, request, copyRequest.decode(head)))
     } else if (kind === BLOCK_FRAME.stat) {
       this.#run(request, this.#stat(channel, request, copied(statRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.list) {
@@ -95,6 +99,16 @@ export class BlockSession implements ChannelHandler {
   async #read(channel: BlockChannel, request: number, wanted: ValueOf<typeof readRequest>): Promise<void> {
     this.#authorize(wanted, CAPABILITY_MODE.read)
     await new ReadRequest(this.#service, channel, request).serve(wanted)
+  }
+
+  async #copy(
+    channel: BlockChannel,
+    request: number,
+    { source, target }: ValueOf<typeof copyRequest>,
+  ): Promise<void> {
+    this.#authorize(source, CAPABILITY_MODE.read)
+    this.#authorize({ ...target, chain: target.members }, CAPABILITY_MODE.write)
+    await serveCopy(this.#service, channel, request, { source, target: copied(target) })
   }
 
   async #openWrite(

@@ -13,6 +13,7 @@ export interface DatanodeCounters {
   readonly refusedCapabilities: Counter
   readonly scrubbedBytes: Counter
   readonly rewrittenBytes: Counter
+  readonly copiedBytes: Counter
   readonly droppedBlocks: Counter
   readonly heartbeatFailures: Counter
   readonly connections: Gauge
@@ -54,6 +55,7 @@ export function makeCounters(blocks: () => number, freeBytes: () => number): Dat
     refusedCapabilities: counter('refused_capabilities_total', 'Requests refused for their capability.'),
     scrubbedBytes: counter('scrubbed_bytes_total', 'Bytes read and verified by the scrubber.'),
     rewrittenBytes: counter('rewritten_bytes_total', 'Bytes moved together in files that were cut up.'),
+    copiedBytes: counter('copied_bytes_total', 'Bytes sent into new blocks for server-side copies.'),
     droppedBlocks: counter('dropped_blocks_total', 'Blocks dropped after the namenode confirmed it.'),
     heartbeatFailures: counter('heartbeat_failures_total', 'Heartbeats and registrations without an answer.'),
     connections: gauge('connections', 'Open block connections.'),

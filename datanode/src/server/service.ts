@@ -47,6 +47,8 @@ export class BlockService {
   readonly report: BlockServiceOptions['report']
   /** The writer of each open block that is being written. */
   readonly claims = new Map<number, BlockClaim>()
+  /** Copies under way. */
+  copies = 0
   #key: Uint8Array | undefined
   #epochMin = 0
   #projectEpochsMin = new Map<number, number>()

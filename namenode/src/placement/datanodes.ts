@@ -130,7 +130,7 @@ export class Datanodes {
     return {
       ...block,
       members: members.map(({ nodeId, host, port }) => ({ nodeId, host, port })),
-      capability: this.#mint(block, mode, principal, mode === CAPABILITY_MODE.read ? [] : members.slice(1)),
+      capability: this.#mint(block, mode, principal, mode === CAPABILITY_MODE.read ? [] : members),
     }
   }
 

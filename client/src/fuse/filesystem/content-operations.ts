@@ -13,7 +13,7 @@ import { after, done, reply } from './reply.ts'
 
 const SET_IDS = SET_UID | SET_GID
 /** Bit of open(2)'s flags in Linux's numbers; O_SYNC includes it. */
-const O_DSYNC = 0o10000
+export const O_DSYNC = 0o10000
 
 export function readFile(context: MountContext, request: RequestOf<'read'>): Reply | Promise<Reply> {
   const { header, body } = request
@@ -30,7 +30,9 @@ async function fetchAndRead(context: MountContext, { header, body }: RequestOf<'
   const { buffers } = context.parts.session.blocks
   const memory = buffers.take(body.size)
   // After a failure bytes may still be landing in the memory: it is left to the garbage collector then.
-  const length = await file.read(memory.subarray(0, body.size), body.offset)
+  const length = await file.read(memory.subarray(0, body.size), body.offset, (source, target, offset) =>
+    context.stridedReads.read(body.handle, source, target, offset),
+  )
   if (file.isAccessDue) noteRead(context, file)
   return {
     parts: [encodeDataHeader(header.unique, length), memory.subarray(0, length)],

@@ -13,7 +13,7 @@ import { PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
 import { now } from './attributes.ts'
-import { noteRead } from './content-operations.ts'
+import { noteRead, O_DSYNC } from './content-operations.ts'
 import type { FileHandleRow } from './handle-table.ts'
 import type { Stamp } from './kernel-cache.ts'
 import { KernelPages } from './kernel-pages.ts'
@@ -262,7 +262,8 @@ export function takeHandle(
   const isMappable = (flags & O_ACCESS_MODE) === O_RDWR
   const { opens } = context.parts.locks.session
   const isShared = isMappable ? (isNew ? opens.openNew(status.id) : opens.open(status.id)) : undefined
-  return { kind: 'file', file, isWritable, isAppending: isWritable && (flags & O_APPEND) !== 0, isShared }
+  const isAppending = isWritable && (flags & O_APPEND) !== 0
+  return { kind: 'file', file, isWritable, isAppending, isSynchronous: (flags & O_DSYNC) !== 0, isShared }
 }
 
 /**
@@ -296,6 +297,7 @@ function cacheFlags(file: OpenFile, status: WireStatus, flags: number): number {
 function dropHandle(context: MountContext, handle: number): void | Promise<void> {
   const row = context.parts.handles.file(handle)
   context.parts.handles.remove(handle)
+  context.stridedReads.forget(handle)
   if (!row.file.releaseNow(row.isWritable)) return letGo(context, row)
   gone(context, row)
 }

@@ -12,6 +12,8 @@ export interface FileHandleRow {
   readonly isWritable: boolean
   /** Every write goes to the end, and past the kernel's pages. */
   readonly isAppending: boolean
+  /** Opened with O_SYNC or O_DSYNC. */
+  readonly isSynchronous: boolean
   /** Of handles that can be mapped to write: whether others have the file open so, too. */
   readonly isShared: Promise<boolean> | undefined
 }

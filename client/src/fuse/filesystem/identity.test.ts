@@ -2,7 +2,7 @@ import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { Identity, supplementaryGroups } from './identity.ts'
+import { Identity } from './identity.ts'
 
 t.test('numbers and names belong together as the files say; others go by digits or as nobody', async t => {
   const folder = t.testdir()
@@ -29,11 +29,4 @@ t.test('a machine without the files goes by digits', async t => {
   const identity = new Identity(join(t.testdir(), 'none'), join(t.testdir(), 'none'))
   t.equal(identity.userName(0), '0')
   t.equal(identity.uidOf('0'), 0)
-})
-
-t.test('groups of a thread come from the kernel; a thread that is gone has none', async t => {
-  const own = new Set([process.getegid?.(), ...supplementaryGroups(process.pid)])
-  t.same(own, new Set([process.getegid?.(), ...(process.getgroups?.() ?? [])]))
-  t.same(supplementaryGroups(0), [])
-  t.same(supplementaryGroups(2 ** 31 - 1), [])
 })

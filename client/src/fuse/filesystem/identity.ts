@@ -7,6 +7,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import type { Speaker } from '@hopbine/common/rpc/principal-handles.ts'
 import type { RequestHeader } from '../protocol/request.ts'
+import { ThreadGroups } from './thread-groups.ts'
 
 /** User and group that stand for a name which this machine does not know (`nobody`, `nogroup`). */
 export const OVERFLOW_ID = 65_534
@@ -73,6 +74,7 @@ class NameFile {
 export class Identity {
   readonly #users: NameFile
   readonly #groups: NameFile
+  readonly #threads = new ThreadGroups()
 
   constructor(passwdPath = '/etc/passwd', groupPath = '/etc/group') {
     this.#users = new NameFile(passwdPath)
@@ -95,30 +97,10 @@ export class Identity {
     return this.#groups.idOf(group)
   }
 
-  /** Who asks, with the groups that the asking thread has at this moment. */
+  /** Who asks, with the groups of the asking thread. */
   speakerOf(header: RequestHeader): Speaker {
     const groups = new Set([this.groupName(header.gid)])
-    for (const gid of supplementaryGroups(header.pid)) groups.add(this.groupName(gid))
+    for (const gid of this.#threads.of(header)) groups.add(this.groupName(gid))
     return { user: this.userName(header.uid), groups: [...groups] }
-  }
-}
-
-/**
- * proc(5): the line `Groups:` of a thread's status. None for a thread that is gone or lies in another
- * space.
- */
-export function supplementaryGroups(pid: number): number[] {
-  if (pid === 0) return []
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1')
-    const line = /^Groups:\t([\d ]*)$/m.exec(status)?.[1] ?? ''
-    return line
-      .split(' ')
-      .filter(digits => digits !== '')
-      .map(Number)
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'ENOENT' || code === 'ESRCH') return []
-    throw error
   }
 }

@@ -21,6 +21,7 @@ import type { MountLocks } from './mount-locks.ts'
 import type { NodeTable } from './node-table.ts'
 import type { OpenInodes } from './open-inodes.ts'
 import { NO_VERSION, versionOf } from './page-versions.ts'
+import { StridedReads } from './strided-reads.ts'
 import { WriteMemory } from './write-memory.ts'
 
 export interface MountParts {
@@ -48,6 +49,9 @@ const OPEN_INODES_TOLD_MAX = 256
 export class MountContext {
   readonly parts: MountParts
   readonly writeMemory = new WriteMemory()
+  readonly stridedReads = new StridedReads()
+  /** Requests to copy that are to go on after their present step, and what datanodes have copied. */
+  readonly copies = { running: new Set<number>(), serverBytes: 0 }
   /** Set once the session with the kernel stands. */
   counters: Counters | undefined
   /** The same: for telling the kernel what it did not ask. */

@@ -5,6 +5,7 @@ import { PosixError } from '../session/errno.ts'
 import type { FuseService, Reply } from '../session/session.ts'
 import * as attributes from './attribute-operations.ts'
 import * as content from './content-operations.ts'
+import { copyRange } from './copy-operations.ts'
 import * as directories from './directory-operations.ts'
 import * as files from './file-operations.ts'
 import * as locks from './lock-operations.ts'
@@ -45,6 +46,7 @@ const OPERATIONS: { readonly [Name in RequestName]?: Operation<Name> } = {
   setlkw: locks.setLock,
   fallocate: ranges.allocate,
   lseek: ranges.seek,
+  copyFileRange: copyRange,
   statfs: attributes.room,
   setxattr: xattrs.setAttribute,
   getxattr: xattrs.getAttribute,
@@ -64,6 +66,7 @@ const WITH_KEPT_LOCKS: ReadonlySet<RequestName> = new Set<RequestName>([
   'fsync',
   'fallocate',
   'lseek',
+  'copyFileRange',
   'getlk',
   'setlk',
   'setlkw',
@@ -136,7 +139,7 @@ export class MountService implements FuseService {
   }
 
   interrupt(unique: number): boolean {
-    return this.#context.parts.locks.interrupt(unique)
+    return this.#context.copies.running.delete(unique) || this.#context.parts.locks.interrupt(unique)
   }
 
   /** The kernel holds locks of the directories until it is answered. */

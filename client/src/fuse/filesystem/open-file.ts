@@ -155,12 +155,12 @@ export class OpenFile {
     this.#changedMs = performance.now()
   }
 
-  /** Fills `target`; returns how many bytes there were before the end. */
-  async read(target: Buffer, position: number): Promise<number> {
+  /** Fills `target`; returns how many bytes there were before the end. `fetch` reads what is saved. */
+  async read(target: Buffer, position: number, fetch = readInto): Promise<number> {
     const writer = this.#activeWriter
     if (writer !== undefined) return writer.read(target, position, {})
     const source = { session: this.#session, map: await this.#currentMap(position) }
-    return readInto(source, target, position, {})
+    return fetch(source, target, position, {})
   }
 
   /** Up to `length` bytes of a small file whose content is at hand; else undefined. */
@@ -215,9 +215,12 @@ export class OpenFile {
     await this.#writing(writer => writer.truncate(size, {}))
   }
 
-  /** Makes a range a hole. */
-  async punch(offset: number, length: number): Promise<void> {
-    await this.#writing(writer => writer.punch(offset, length, {}))
+  /** Makes a range a hole; with 'grow', also what lies behind the end. */
+  async punch(offset: number, length: number, size: 'keep' | 'grow' = 'keep'): Promise<void> {
+    await this.#writing(async writer => {
+      await writer.punch(offset, length, {})
+      if (size === 'grow' && writer.size < offset + length) await writer.truncate(offset + length, {})
+    })
   }
 
   /** Where the bytes are, as of now: what was written is saved first. */
@@ -347,21 +350,28 @@ export class OpenFile {
     this.#writer = await RandomWriter.open(this.#session, lease, {})
   }
 
-  async #closeWriter(): Promise<void> {
-    await this.#turns.run(async () => {
-      const writer = this.#writer
-      if (writer === undefined) return
-      let done: (() => void) | undefined
-      this.#closing = new Promise(resolve => {
-        done = resolve
-      })
-      try {
-        await this.#close(writer)
-      } finally {
-        this.#closing = undefined
-        done?.()
-      }
+  /** Saves everything, and keeps writes waiting while `work` changes the content under a lease of its own. */
+  withoutWriter<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(async () => {
+      await this.#closeInTurn()
+      return whileLeased(work).finally(() => this.#dropMap())
     })
+  }
+
+  #closeWriter(): Promise<void> {
+    return this.#turns.run(() => this.#closeInTurn())
+  }
+
+  async #closeInTurn(): Promise<void> {
+    if (this.#writer === undefined) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#closing = promise
+    try {
+      await this.#close(this.#writer)
+    } finally {
+      this.#closing = undefined
+      resolve()
+    }
   }
 
   /** After a failure the writer stays, so that a later sync or close may try again. */
