@@ -1,6 +1,6 @@
 /** Small loops of system calls, by one process or by four at once in directories of their own. */
 import { join } from 'node:path'
-import type { Work } from './actor/messages.ts'
+import type { StreamAction, Work } from './actor/messages.ts'
 import { act } from './actors.ts'
 import { SMALL_FILE_BYTES } from './sizes.ts'
 import { type MountWorkload, need, type Place } from './workload.ts'
@@ -54,15 +54,21 @@ export const LOOP_WORKLOADS: readonly MountWorkload[] = [
     figure: 'perSecond',
     run: place => act([streaming(place, 'stream-write')]),
   },
-  {
-    name: 'stream-read',
-    sentence: 'MiB of one large file.',
+  ofLargeFile('stream-read', 'MiB of one large file.'),
+  ofLargeFile('strided-read', 'Reads of 16 KiB, one in every 128 KiB of a large file.'),
+  ofLargeFile('stream-copy', 'MiB of one large file, copied and synced.'),
+]
+
+function ofLargeFile(name: StreamAction, sentence: string): MountWorkload {
+  return {
+    name,
+    sentence,
     figure: 'perSecond',
     isCold: true,
     prepare: place => need(place, LARGE, () => act([streaming(place, 'stream-write')])),
-    run: place => act([streaming(place, 'stream-read')]),
-  },
-]
+    run: place => act([streaming(place, name)]),
+  }
+}
 
 function writing({ folder, sizes }: Place, name: string, sync: boolean): Work {
   return {
@@ -110,6 +116,6 @@ function measured({ folder, sizes }: Place): { readonly folder: string; readonly
   return { folder: join(folder, MEASURED), files: sizes.statFiles }
 }
 
-function streaming({ folder, sizes }: Place, action: 'stream-write' | 'stream-read'): Work {
+function streaming({ folder, sizes }: Place, action: StreamAction): Work {
   return { action, path: join(folder, LARGE), mebibytes: sizes.mebibytes }
 }

@@ -15,7 +15,8 @@ interface TreeNode {
 export type TreeCall =
   | { readonly f: 'create' | 'mkdir'; readonly path: string; readonly inode: number; readonly timeMs: number }
   | { readonly f: 'delete' | 'list'; readonly path: string }
-  | { readonly f: 'rename'; readonly path: string; readonly to: string }
+  /** `replaces`: a file at `to` gives way, as with rename(2). */
+  | { readonly f: 'rename'; readonly path: string; readonly to: string; readonly replaces?: boolean }
 
 export type TreeFailure = 'ALREADY_EXISTS' | 'NOT_FOUND' | 'NOT_EMPTY' | 'NOT_A_DIRECTORY' | 'INTO_ITSELF'
 
@@ -65,7 +66,7 @@ export class FileTree {
       case 'delete':
         return this.#delete(call.path)
       case 'rename':
-        return this.#rename(call.path, call.to)
+        return this.#rename(call.path, call.to, call.replaces)
       case 'list':
         return this.#list(call.path)
     }
@@ -88,14 +89,14 @@ export class FileTree {
     return node.inode
   }
 
-  #rename(path: string, to: string): TreeAnswer {
+  #rename(path: string, to: string, replaces = false): TreeAnswer {
     const from = this.#place(path)
     const node = from.parent?.get(from.name)
     if (node === undefined) return 'NOT_FOUND'
     if (to === path || to.startsWith(`${path}/`)) return 'INTO_ITSELF'
     const target = this.#place(to)
     if (target.parent === undefined) return 'NOT_FOUND'
-    if (target.parent.has(target.name)) return 'ALREADY_EXISTS'
+    if (!replaces && target.parent.has(target.name)) return 'ALREADY_EXISTS'
     from.parent?.delete(from.name)
     target.parent.set(target.name, node)
     return node.inode

@@ -2,6 +2,7 @@
  * The bars of the project as data: which run shows each of them, whole and as the tenth that continuous
  * integration can afford, and the figure it must reach.
  */
+import { MOUNT_RUNS } from './mount-runs.ts'
 
 export interface Bar {
   readonly name: string
@@ -200,34 +201,7 @@ export const SOAK_RUNS: readonly SoakRun[] = [
       },
     ],
   },
-  {
-    name: 'mixed',
-    workload: 'mixed',
-    args: ['--seconds', '3600', '--kills', '100', '--server-kills', '20'],
-    tenth: ['--seconds', '30', '--kills', '3', '--server-kills', '2'],
-    bars: [
-      { ...noErrors, name: 'mixed load on a mount: no step fails' },
-      { name: 'mixed load: closed files are there', metric: 'lost', atMost: 0, unit: 'files', always: true },
-      { name: 'mixed load: contents', metric: 'wrongContent', atMost: 0, unit: 'wrong', always: true },
-      { name: 'mixed load: fsck', metric: 'problemsOfFsck', atMost: 0, unit: 'problems', always: true },
-      {
-        name: 'mixed load: flat memory of the daemon',
-        metric: 'daemonRssGrowth',
-        atMost: 1.1,
-        unit: 'times',
-      },
-      { name: 'mixed load: descriptors', metric: 'daemonDescriptorGrowth', atMost: 1.1, unit: 'times' },
-      { name: 'mixed load: inodes known', metric: 'daemonNodeGrowth', atMost: 1.1, unit: 'times' },
-      {
-        name: 'mixed load: flat memory of the namenode',
-        metric: 'namenodeRssGrowth',
-        atMost: 1.1,
-        unit: 'times',
-      },
-      { name: 'mixed load: forgotten at last', metric: 'nodesLeft', atMost: 4, unit: 'inodes', always: true },
-      { name: 'mixed load: closed at last', metric: 'handlesLeft', atMost: 0, unit: 'files', always: true },
-    ],
-  },
+  ...MOUNT_RUNS,
   memoryRun('memory', MILLION, 400),
   memoryRun('memory-3', 3 * MILLION, 500),
   {

@@ -23,5 +23,7 @@ export const WORKLOADS: Readonly<Record<string, Load>> = {
   crash: () => import('./crash.ts'),
   memory: () => import('./memory.ts'),
   mixed: () => import('./mixed.ts'),
+  race: () => import('./race.ts'),
+  upcalls: () => import('./upcalls.ts'),
   locks: () => import('./locks.ts'),
 }

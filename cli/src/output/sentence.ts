@@ -11,7 +11,7 @@ export function sentenceOf(error: unknown): string | undefined {
   if (!(error instanceof Error)) return undefined
   const { code, path } = error as NodeJS.ErrnoException
   if (code === 'EADDRINUSE') return portSentence(error)
-  if (code?.startsWith('SQLITE_')) return storeSentence(error.message, code)
+  if (typeof code === 'string' && code.startsWith('SQLITE_')) return storeSentence(error.message, code)
   const words = code === undefined ? undefined : SYSTEM_WORDS[code]
   if (words === undefined) return undefined
   return path === undefined ? `${words} (${error.message})` : `${path}: ${words}`

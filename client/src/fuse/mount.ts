@@ -281,14 +281,14 @@ async function startSession(
   const { logger, readOnly, allowOther, suid, devices } = options
   const device = Device.open(reader)
   try {
-    const session = new FuseSession({ device, logger }, new MountService(context))
+    const { rpc, nodes, cache } = context.parts
+    const invalidator = new Invalidator({ rpc, nodes, cache, device })
+    const session = new FuseSession({ device, logger }, new MountService(context, invalidator))
     // Whoever waits for the mount hears of its end; until then nobody does.
     session.ended.catch(() => undefined)
     session.agreed.catch(() => undefined)
     context.counters = session.counters
     context.device = device
-    const { rpc, nodes, cache } = context.parts
-    const invalidator = new Invalidator({ rpc, nodes, cache, device })
     // Before the kernel asks anything: the namenode remembers only what it tells from then on.
     if (cache.cacheMs > 0) await invalidator.start()
     await context.parts.locks.session.start()
@@ -302,6 +302,8 @@ async function startSession(
       session,
       invalidator,
       close: async farewellMs => {
+        session.refuseAll()
+        await within(device.drain(), farewellMs)
         endWatch()
         device.close()
         const farewells = [context.parts.locks.session.end()]

@@ -43,7 +43,8 @@ export function lookElsewhere(
   if (openFiles.isNothing(clientId)) return NOTHING_OPEN
   const caller = callerOf(state, principal)
   const target = quiet(() => lookUp(state, resolve(state, caller, path)))
-  const newest = openFiles.newest(clientId)
+  // A command under way may make a file that is open before its session can say so.
+  const newest = openFiles.isBehind ? Number.MAX_SAFE_INTEGER : openFiles.newest(clientId)
   if (target !== undefined && target.row === undefined) {
     if (recursive || openFiles.isBehind) openFiles.taking(0)
     const within = recursive ? openFiles.within(target.slot, clientId) : []

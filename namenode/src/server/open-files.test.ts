@@ -135,3 +135,15 @@ t.test('after a restart nothing goes before sessions had time to say what they h
   await declare(reader, [], [kept])
   t.ok(await goes(writer, kept))
 })
+
+t.test('a file that a mount makes outlives a removal that comes right behind', async t => {
+  const served = await ServedNamenode.start(t)
+  const [mount, other] = [served.client(), served.client()]
+  await Promise.all([declare(mount, [], [], true), make(other, '/connected')])
+  for (let round = 0; round < 10; round++) {
+    const path = `/f${round}`
+    const made = mount.call(rpc.create, { path, ...CREATE, stays: true })
+    await Promise.allSettled([made, other.call(rpc.remove, { path, ...unlink })])
+    t.ok(await isThere(mount, (await made).status.id))
+  }
+})

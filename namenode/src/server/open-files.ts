@@ -5,7 +5,7 @@
  */
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
-import { access, endSession, open } from '@hopbine/common/protocol/metadata.ts'
+import { access, create, endSession, open } from '@hopbine/common/protocol/metadata.ts'
 import type { Method, RequestOf } from '@hopbine/common/protocol/method.ts'
 import { type declareOpenInodes, OPEN_INODES_MAX } from '@hopbine/common/protocol/open-inodes.ts'
 import { isOrphanOf, orphansOf, sessionsWithOrphans } from '../namespace/orphans.ts'
@@ -90,6 +90,12 @@ export class OpenFiles implements OpenFilesView {
       if (session.size < OPEN_INODES_MAX) this.#add(clientId, session, inodeId)
     }
     this.#close(clientId, session, gone)
+  }
+
+  /** A mount's first file is open from its making on, before the mount has said anything. */
+  proposed(clientId: string, { id }: Method<unknown, unknown>, request: unknown): void {
+    if (id !== create.id || (request as RequestOf<typeof create>).stays !== true) return
+    if (!this.#sessions.has(clientId)) this.#begin(clientId)
   }
 
   /** A command was applied that may end a session. */

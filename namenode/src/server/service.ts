@@ -183,6 +183,7 @@ export class Service {
       },
     )
     const taken = openFiles.begin(clientId)
+    openFiles.proposed(clientId, method, request)
     leases.proposed(method, request)
   }
 

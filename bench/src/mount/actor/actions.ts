@@ -5,6 +5,7 @@
  */
 import {
   closeSync,
+  copyFileSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -39,6 +40,8 @@ export type Measured = () => number
 const SEED = 4
 /** Each chunk of a stream begins with its number. */
 const NUMBER_BYTES = 8
+const STRIDE_BYTES = 128 * 1024
+const STRIDED_READ_BYTES = 16 * 1024
 
 export function prepareWork(work: Work): Measured {
   switch (work.action) {
@@ -60,6 +63,10 @@ export function prepareWork(work: Work): Measured {
       return () => writeStream(work)
     case 'stream-read':
       return () => readStream(work)
+    case 'stream-copy':
+      return () => copyStream(work)
+    case 'strided-read':
+      return () => readStrided(work)
   }
 }
 
@@ -157,4 +164,30 @@ function readStream({ path, mebibytes }: Stream): number {
   }
   closeSync(file)
   return mebibytes
+}
+
+/** Node copies with copy_file_range(2). */
+function copyStream({ path, mebibytes }: Stream): number {
+  copyFileSync(path, `${path}.copy`)
+  const file = openSync(`${path}.copy`, 'r+')
+  fsyncSync(file)
+  closeSync(file)
+  return mebibytes
+}
+
+function readStrided({ path, mebibytes }: Stream): number {
+  const expected = new FileContent().chunk(0)
+  const file = openSync(path, 'r')
+  const piece = Buffer.alloc(STRIDED_READ_BYTES)
+  for (let number = 0; number < mebibytes; number++) {
+    expected.writeDoubleLE(number)
+    for (let at = 0; at < CHUNK_BYTES; at += STRIDE_BYTES) {
+      readSync(file, piece, 0, piece.length, number * CHUNK_BYTES + at)
+      if (piece.compare(expected, at, at + piece.length) !== 0) {
+        throw new Error(`${path} does not hold what was written in MiB ${number}`)
+      }
+    }
+  }
+  closeSync(file)
+  return (mebibytes * CHUNK_BYTES) / STRIDE_BYTES
 }

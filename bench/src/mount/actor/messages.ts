@@ -1,5 +1,7 @@
 /** What the bench process and its actors say to each other. */
 
+export type StreamAction = 'stream-write' | 'stream-read' | 'stream-copy' | 'strided-read'
+
 /** One phase of work in a directory. */
 export type Work =
   | {
@@ -25,7 +27,7 @@ export type Work =
       readonly transactions: number
     }
   /** One large file, synced at its end. */
-  | { readonly action: 'stream-write' | 'stream-read'; readonly path: string; readonly mebibytes: number }
+  | { readonly action: StreamAction; readonly path: string; readonly mebibytes: number }
 
 export type ToActor = { readonly type: 'work'; readonly work: Work } | { readonly type: 'go' }
 

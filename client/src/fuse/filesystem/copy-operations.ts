@@ -39,6 +39,7 @@ export function copyRange(
   const isDone = bytes !== undefined && target.writeNow(bytes, body.toOffset)
   return after(isDone ? bytes.length : new Copy(context, request, source, target).run(), length => {
     if (source.isAccessDue) noteRead(context, source)
+    if (length > 0) target.pages.noteEnd(body.toOffset + length)
     target.isAccessDue = true
     context.writeMemory.note(target)
     return reply(encodeSize(header.unique, length))

@@ -150,3 +150,21 @@ t.test('a kernel without that notification uses the name until its lifetime is o
   const waited = performance.now() - from
   t.ok(waited >= 299, `${waited} ms`)
 })
+
+t.test('an answer about a directory does not overtake the forgetting of a name in it', async t => {
+  const { written, inPool, cache, invalidator, tell } = await start()
+  cache.tell(5, 'b')
+  tell(
+    1,
+    { inodeId: 7, parentId: 5, name: 'b', what: BOTH },
+    { inodeId: 7, parentId: 5, name: 'a', what: BOTH },
+  )
+  tell(2, { inodeId: 8, parentId: 5, name: 'c', what: BOTH })
+  t.same([cache.wasMoved(7), cache.wasMoved(8)], [true, false])
+  invalidator.catchUp(6)
+  t.same(written, [])
+  invalidator.catchUp(5)
+  invalidator.catchUp(5)
+  t.same(written, [NOTIFY.incrementEpoch])
+  inPool[0]?.done()
+})

@@ -43,6 +43,8 @@ const FORGETTING_MAX = 8
 export class Invalidator {
   readonly #parts: InvalidationParts
   #forgetting = 0
+  /** Changes of names that the kernel may not heed yet. */
+  readonly #unheeded = new Set<{ readonly parentId: number }>()
   /** Pushes to be acknowledged at the end of the turn. */
   #numbers: number[] = []
   /**
@@ -76,6 +78,15 @@ export class Invalidator {
     }
   }
 
+  /**
+   * The kernel is about to be answered about a directory. That may show one half of a rename, so its cache
+   * must not deny the other half afterwards.
+   */
+  catchUp(directoryId: number): void {
+    if (this.#unheeded.size === 0) return
+    if (this.#unheeded.values().some(({ parentId }) => parentId === directoryId)) this.#raiseEpoch()
+  }
+
   figures(): Record<string, number> {
     const { inodes, names, epochs } = this
     return { inodes, names, epochs }
@@ -84,7 +95,13 @@ export class Invalidator {
   #pushed(payload: Reader): void {
     const { number, items } = invalidations.decode(payload)
     const waits: Promise<void>[] = []
+    const named = new Set<number>()
     for (const item of items) {
+      if (item.what & INVALID.entry) {
+        // A move concerns two names.
+        if (named.has(item.inodeId)) this.#parts.cache.moved(item.inodeId)
+        named.add(item.inodeId)
+      }
       this.#parts.cache.changed(item)
       const wait = this.#apply(item)
       if (wait !== undefined) waits.push(wait)
@@ -128,7 +145,9 @@ export class Invalidator {
     const isFree = this.#forgetting < FORGETTING_MAX
     const message = encodeInvalidateEntry(nodes.nodeIdOf(parentId), name)
     const forgotten = isFree ? this.#inPool(message) : undefined
-    return this.#untilUnused(parentId, forgotten, untilMs)
+    const change = { parentId }
+    this.#unheeded.add(change)
+    return this.#untilUnused(parentId, forgotten, untilMs).finally(() => this.#unheeded.delete(change))
   }
 
   async #inPool(message: Buffer): Promise<void> {
@@ -157,9 +176,13 @@ export class Invalidator {
 
   /** The kernel looks every name up anew; one that cannot be told so stops using the name by itself. */
   async #outdate(untilMs: number): Promise<void> {
+    if (!this.#raiseEpoch()) await sleep(Math.max(0, untilMs + TICK_MS - performance.now()))
+  }
+
+  #raiseEpoch(): boolean {
     this.epochs += 1
-    if (this.#parts.device.write([encodeIncrementEpoch()]) !== 'refused') return
-    await sleep(Math.max(0, untilMs + TICK_MS - performance.now()))
+    this.#unheeded.clear()
+    return this.#parts.device.write([encodeIncrementEpoch()]) !== 'refused'
   }
 
   #acknowledge(number: number): void {

@@ -15,6 +15,8 @@ import { ToldNames } from './told-names.ts'
 const LATE_MS = 1_000
 /** Stands for a directory's listing among the names told; no entry is called so. */
 const LISTING = '/'
+/** The same for the name that an inode had before others moved it. */
+const OLD_NAME = '//'
 
 /** A moment before a question: whatever is answered to it is at least as new. */
 export interface Stamp {
@@ -86,6 +88,16 @@ export class KernelCache {
   /** Until when the kernel may be taking such a page over; 0 if it is not. */
   listedUntilMs(directoryId: number): number {
     return this.toldUntilMs(directoryId, LISTING)
+  }
+
+  /** Others moved an inode. */
+  moved(inodeId: number): void {
+    this.tell(inodeId, OLD_NAME)
+  }
+
+  /** Whether they did so lately, so that the kernel may still use its old name. */
+  wasMoved(inodeId: number): boolean {
+    return this.toldUntilMs(inodeId, OLD_NAME) > 0
   }
 
   /** Others changed something. */

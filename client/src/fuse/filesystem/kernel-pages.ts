@@ -87,6 +87,12 @@ export class KernelPages {
     if (isSure || size < this.#sureSize) this.#sureSize = size
   }
 
+  /** The kernel's own copy has put bytes up to here. */
+  noteEnd(end: number): void {
+    this.#size = Math.max(this.#size, end)
+    this.#sureSize = Math.max(this.#sureSize, end)
+  }
+
   areOf(version: number): boolean {
     return this.#version === version
   }

@@ -219,6 +219,6 @@ export class MountContext {
   /** The kernel did not take an entry. */
   forgetEntry(entry: Entry): void {
     const { nodes } = this.parts
-    if (entry.nodeId !== ROOT_NODE) nodes.forget(nodes.inodeOf(entry.nodeId), 1)
+    if (entry.nodeId !== ROOT_NODE) nodes.forget(entry.nodeId, 1)
   }
 }

@@ -8,6 +8,7 @@ import * as content from './content-operations.ts'
 import { copyRange } from './copy-operations.ts'
 import * as directories from './directory-operations.ts'
 import * as files from './file-operations.ts'
+import type { Invalidator } from './invalidation.ts'
 import * as locks from './lock-operations.ts'
 import type { MountContext } from './mount-context.ts'
 import * as names from './name-operations.ts'
@@ -101,8 +102,10 @@ const SERVICES: readonly (Service | undefined)[] = Array.from({ length: 64 }, (_
 
 export class MountService implements FuseService {
   readonly #context: MountContext
+  readonly #invalidator: Invalidator
 
-  constructor(context: MountContext) {
+  constructor(context: MountContext, invalidator: Invalidator) {
+    this.#invalidator = invalidator
     this.#context = context
   }
 
@@ -134,7 +137,14 @@ export class MountService implements FuseService {
   #serveNow(request: Request): Reply | Promise<Reply> | undefined {
     const service = SERVICES[request.header.opcode]
     const reply = service?.operate(this.#context, request)
-    if (service?.isNaming === true && reply instanceof Promise) this.#noteNaming(request, reply)
+    if (!(reply instanceof Promise)) return reply
+    if (service?.isNaming) this.#noteNaming(request, reply)
+    if (service?.isNaming || request.name === 'lookup') {
+      // Registered before the session's own reaction, which answers.
+      const catchUp = (): void =>
+        this.#invalidator.catchUp(this.#context.parts.nodes.inodeOf(request.header.nodeId))
+      reply.then(catchUp, catchUp)
+    }
     return reply
   }
 
@@ -155,6 +165,6 @@ export class MountService implements FuseService {
 
   forget(forgotten: readonly ForgetOne[]): void {
     const { nodes } = this.#context.parts
-    for (const { nodeId, lookups } of forgotten) nodes.forget(nodes.inodeOf(nodeId), lookups)
+    for (const { nodeId, lookups } of forgotten) nodes.forget(nodeId, lookups)
   }
 }

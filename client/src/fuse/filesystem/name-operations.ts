@@ -27,6 +27,7 @@ import type { Reply } from '../session/session.ts'
 import { deviceText, isDevice, kindOfType, TYPE, TYPE_MASK } from './attributes.ts'
 import type { Stamp } from './kernel-cache.ts'
 import type { MountContext } from './mount-context.ts'
+import { aliasEntry, isRenaming, mayHaveOldName } from './rename-guard.ts'
 import { after, ask, done, entryReply, reply } from './reply.ts'
 
 type Answer = Reply | Promise<Reply>
@@ -47,7 +48,11 @@ export function lookup(context: MountContext, { header, body }: RequestOf<'looku
   const known = caller.tryOutcome?.(stat, request)
   if (known instanceof FsError) return missed(known)
   if (known !== undefined) return newEntry(context, header, known, stamp)
-  return caller.call(stat, request).then(found => newEntry(context, header, found, stamp), missed)
+  return caller.call(stat, request).then(async found => {
+    const isAliased = mayHaveOldName(context, header.nodeId, found.status) && (await isRenaming(header.pid))
+    if (isAliased) return entryReply(context, header, aliasEntry(context, found.status))
+    return newEntry(context, header, found, stamp)
+  }, missed)
 }
 
 type StatusAnswer = { readonly status: WireStatus }

@@ -1,7 +1,7 @@
 /**
  * The inodes that the kernel knows, how often it looked each up, and which of them are open. A node goes
  * when the kernel has forgotten it and nothing is open. Node ids are inode ids, but for the top of the
- * mount, which is node 1.
+ * mount, which is node 1, and for aliases.
  */
 import { assert } from '@hopbine/common/base/assert.ts'
 import { ROOT_NODE } from '../protocol/constants.ts'
@@ -65,6 +65,9 @@ export class NodeTable {
   readonly #rootInode: number
   readonly #rows = new NodeRows()
   readonly #open = new Map<number, OpenFile>()
+  /** Inodes by further node ids, which count down from where no inode's id gets. */
+  readonly #aliases = new Map<number, number>()
+  #lastAlias = Number.MAX_SAFE_INTEGER
   /** Hears what is open. */
   readonly #inodes: OpenInodes | undefined
 
@@ -74,7 +77,7 @@ export class NodeTable {
   }
 
   get count(): number {
-    return this.#rows.count
+    return this.#rows.count + this.#aliases.size
   }
 
   get openCount(): number {
@@ -82,7 +85,21 @@ export class NodeTable {
   }
 
   inodeOf(nodeId: number): number {
+    if (nodeId >= this.#lastAlias) return this.#aliases.get(nodeId) ?? nodeId
     return nodeId === ROOT_NODE ? this.#rootInode : nodeId
+  }
+
+  /** A further node id of an inode, for one answer; see `rename-guard.ts`. */
+  alias(inodeId: number): number {
+    this.#lastAlias -= 1
+    this.#aliases.set(this.#lastAlias, inodeId)
+    return this.#lastAlias
+  }
+
+  /** Whether the kernel knows the inode, and met it at another place last. */
+  isElsewhere(inodeId: number, place: number): boolean {
+    const row = this.#rows.find(inodeId)
+    return row >= 0 && this.#rows.place[row] !== place
   }
 
   nodeIdOf(inodeId: number): number {
@@ -114,8 +131,9 @@ export class NodeTable {
     return row
   }
 
-  forget(inodeId: number, lookups: number): void {
-    const row = this.#rows.find(inodeId)
+  forget(nodeId: number, lookups: number): void {
+    if (this.#aliases.delete(nodeId)) return
+    const row = this.#rows.find(this.inodeOf(nodeId))
     if (row < 0) return
     this.#rows.lookups[row] = Math.max(0, (this.#rows.lookups[row] as number) - lookups)
     this.#dropIfUnused(row)

@@ -39,6 +39,8 @@ export class Device {
   readonly fd: number
   readonly #kind: ReaderKind
   #source: MessageSource | undefined
+  readonly #inPool = new Set<Promise<Written>>()
+  #isDrained = false
 
   private constructor(fd: number, kind: ReaderKind) {
     this.fd = fd
@@ -89,9 +91,24 @@ export class Device {
 
   /** Writes from a thread of Node's pool, for messages that may have to wait for a lock in the kernel. */
   writeInPool(message: Buffer): Promise<Written> {
-    return new Promise(resolve => {
-      write(this.fd, message, error => resolve(error === null ? 'taken' : writtenBy(error)))
+    if (this.#isDrained) return Promise.resolve('unwanted')
+    const written = new Promise<Written>(resolve => {
+      write(this.fd, message, error => {
+        this.#inPool.delete(written)
+        resolve(error === null ? 'taken' : writtenBy(error))
+      })
     })
+    this.#inPool.add(written)
+    return written
+  }
+
+  /**
+   * Resolves when no thread writes any more, and lets none begin. One that waits for a request would keep the
+   * device open beyond `close`, and so both for ever: requests must be answered meanwhile.
+   */
+  async drain(): Promise<void> {
+    this.#isDrained = true
+    await Promise.all(this.#inPool)
   }
 
   close(): void {

@@ -182,3 +182,17 @@ t.test('the session ends with the mount, and says why it could not begin', async
   await t.rejects(old.session.agreed, { message: /7\.12/ })
   t.same(old.kernel.results, [[2, errnoNumber('EPROTO')]])
 })
+
+t.test('at the end no request is left waiting, and none is answered twice', async t => {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const { kernel, session } = started(request => promise.then(() => done(request)))
+  kernel.send('statfs', 2)
+  session.refuseAll()
+  kernel.send('statfs', 4)
+  resolve()
+  await sleep(1)
+  t.same(
+    kernel.results,
+    [2, 4].map(unique => [unique, errnoNumber('ENOTCONN')]),
+  )
+})

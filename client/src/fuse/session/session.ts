@@ -51,6 +51,7 @@ const IN_FLIGHT_MAX = 4096
 const INTERRUPT_READ_MS = 100
 const INTERRUPT_CHANGE_MS = 1_000
 const EIO = errnoNumber('EIO')
+const ENOTCONN = errnoNumber('ENOTCONN')
 /** Between two log lines about it, at least, in milliseconds. */
 const EXPLAIN_MS = 1_000
 /** Operations that change nothing: giving one up is harmless. */
@@ -89,6 +90,7 @@ export class FuseSession {
   readonly #service: FuseService
   readonly #pending = new Map<number, Pending>()
   #isPaused = false
+  #isRefusing = false
   #quietUntilMs = 0
   #finish: { resolve(): void; reject(error: Error): void } | undefined
   #agree: { resolve(has: ReadonlySet<CapabilityName>): void; reject(error: Error): void } | undefined
@@ -113,6 +115,17 @@ export class FuseSession {
       onMessage: message => this.#message(message),
       onEnd: error => this.#end(error),
     })
+  }
+
+  /**
+   * The mount ends: requests that wait, and all that still come, fail as they will when the device is closed.
+   */
+  refuseAll(): void {
+    this.#isRefusing = true
+    for (const unique of this.#pending.keys()) this.#write([encodeError(unique, ENOTCONN)])
+    this.#pending.clear()
+    if (this.#isPaused) this.#options.device.resume()
+    this.#isPaused = false
   }
 
   #end(error: Error | undefined): void {
@@ -148,6 +161,7 @@ export class FuseSession {
     if (name === 'interrupt') return this.#interrupt(body.unique)
     if (name === 'init') return this.#init(header, body)
     if (name === 'destroy') return this.#write([encodeDone(header.unique)])
+    if (this.#isRefusing) return this.#write([encodeError(header.unique, ENOTCONN)])
     const pending = { header, name, startedMs: performance.now(), interrupt: undefined }
     try {
       const reply = this.#service.serve(request)
