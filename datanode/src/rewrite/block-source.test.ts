@@ -23,8 +23,8 @@ async function ownSource(t: { teardown(end: () => Promise<void>): void }) {
     () => 0,
     () => 0,
   )
-  const service = new BlockService({ store, counters, report: () => undefined })
-  const source = new BlockSource(service, 'self')
+  const service = new BlockService({ nodeId: 'self', store, counters, report: () => undefined })
+  const source = new BlockSource(service, service.nodeId)
   t.teardown(async () => {
     source.close()
     await store.close()

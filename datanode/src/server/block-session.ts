@@ -117,6 +117,9 @@ export class BlockSession implements ChannelHandler {
     wanted: ValueOf<typeof writeRequest>,
   ): Promise<void> {
     this.#authorize(wanted, CAPABILITY_MODE.write)
+    if (wanted.chain.some(({ nodeId }) => nodeId === this.#service.nodeId)) {
+      throw new FsError('BAD_CAPABILITY', 'the block capability is refused: the chain leads back here')
+    }
     const write = new WriteRequest(this.#service, channel, request, error => {
       this.#write = undefined
       if (error !== undefined) channel.failAndEnd(request, error)

@@ -118,7 +118,7 @@ async function assemble(
   const store = await BlockStore.open({ dataDir, reserveBytes, onQuarantined })
   stops.push(() => store.close())
   const report = (event: string, fields: Record<string, unknown>): void => log.info({ event, ...fields })
-  const service = new BlockService({ store, counters, report })
+  const service = new BlockService({ nodeId: stamp.nodeId, store, counters, report })
   const server = new BlockServer(service)
   const port = await server.listen(stamp.nodeId, config.host, config.port)
   stops.push(() => server.close())

@@ -35,6 +35,7 @@ export interface BlockClaim {
 }
 
 export interface BlockServiceOptions {
+  readonly nodeId: string
   readonly store: BlockStore
   readonly counters: DatanodeCounters
   /** Something that the operator should read in the log. */
@@ -42,6 +43,7 @@ export interface BlockServiceOptions {
 }
 
 export class BlockService {
+  readonly nodeId: string
   readonly store: BlockStore
   readonly counters: DatanodeCounters
   readonly report: BlockServiceOptions['report']
@@ -54,6 +56,7 @@ export class BlockService {
   #projectEpochsMin = new Map<number, number>()
 
   constructor(options: BlockServiceOptions) {
+    this.nodeId = options.nodeId
     this.store = options.store
     this.counters = options.counters
     this.report = options.report
