@@ -47,9 +47,11 @@ export async function add(
     )
   }
   const { id } = await session.call(addNamenode, { ...place, isObserver, replaces })
-  const { members, takesTls } = await askMembers(layout)
+  const takesTls = (await session.welcome()).group?.takesTls
+  const { members } = await askMembers(layout)
   // Only a namenode of this home can turn its token into a certificate.
-  const own = members.find(({ role, status }) => role !== undefined && status !== undefined)
+  const local = members.filter(({ role, port }) => role !== undefined && port !== 0)
+  const own = local.find(({ status }) => status !== undefined) ?? local[0]
   const token = takesTls ? await tokenFor(layout, id) : undefined
   const address =
     own === undefined ? 'HOST:PORT' : `${own.host.includes(':') ? `[${own.host}]` : own.host}:${own.port}`
