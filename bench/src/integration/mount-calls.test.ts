@@ -1,5 +1,5 @@
 /** System calls at the edges of what a mount does: synchronous writes, limits, odd names, signals. */
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs/promises'
 import { createInterface } from 'node:readline'
@@ -123,4 +123,46 @@ t.test('tables of its own say who the numbers of this machine are', async t => {
   t.match(await fs.stat(other.path('hers')), { uid: 4_001, gid: 4_002 })
   await other.remove()
   await t.rejects(mounted.run(LAUNCHER, 'mount', '--passwd-file', 'none', folder), /none is not a file/)
+})
+
+t.test('a clock that jumps loses nothing, and times are right again when it is', async t => {
+  const DAY_MS = 86_400_000
+  const folder = t.testdir({
+    // The daemon's wall clock is off by as many days as the file `days` has bytes, less one.
+    'clock.cjs': `const { now } = Date
+      Date.now = () => now() + (require('fs').statSync(__dirname + '/days').size - 1) * ${DAY_MS}`,
+    days: '.',
+  })
+  const options = process.env.NODE_OPTIONS ?? ''
+  process.env.NODE_OPTIONS = `--require "${folder}/clock.cjs"`
+  await client.mkdir('/jumps')
+  const jumping = await Mounted.start(home, '/jumps').finally(() => {
+    process.env.NODE_OPTIONS = options
+  })
+  const names = ['before', 'ahead', 'behind', 'after']
+  try {
+    // Until times are the mount's own.
+    for (let made = 0; (await jumping.figures()).leases?.directories === 0; await sleep(100)) {
+      await fs.mkdir(jumping.path(String(made++)))
+    }
+    for (const name of names) {
+      await fs.truncate(`${folder}/days`, { ahead: 2, behind: 0 }[name] ?? 1)
+      await fs.writeFile(jumping.path(name), name)
+    }
+    t.ok(Math.abs((await fs.stat(jumping.path('after'))).mtimeMs - Date.now()) < DAY_MS / 2)
+  } finally {
+    await jumping.remove()
+  }
+  for (const name of names) {
+    t.equal(await fs.readFile(mounted.path('jumps', name), 'utf8'), name)
+    t.ok(Math.abs((await fs.stat(mounted.path('jumps', name))).mtimeMs - Date.now()) < DAY_MS / 2)
+  }
+})
+
+t.test('a daemon without the privilege to mount says what is missing', async t => {
+  const without = ['--bounding-set', '-sys_admin', '--inh-caps', '-sys_admin']
+  const words = [...without, LAUNCHER, 'mount', '--home', home, t.testdir()]
+  const { status, stderr } = spawnSync('setpriv', words, { encoding: 'utf8', timeout: 120_000 })
+  t.equal(status, 1)
+  t.match(stderr, /needs CAP_SYS_ADMIN: give a container/)
 })

@@ -27,6 +27,8 @@ const CONTENT_BYTES_MAX = 16 * 1024 * 1024
 const KERNEL_MS = 1_000
 /** Between two operations in the same millisecond, in nanoseconds. */
 const TICK_NANOS = 1_000
+/** A clock that went back further is followed: times would else stand still until it has caught up. */
+const SET_BACK_SECONDS = 2
 const SECOND_NANOS = 1_000_000_000
 
 export interface TenureParts {
@@ -118,13 +120,14 @@ export class Tenure implements LocalState {
     this.#renewedMs = Math.max(this.#renewedMs, sentMs)
   }
 
-  /** The wall clock, but never back and never twice the same. */
+  /** The wall clock, but never twice the same, and back only when it was set back by much. */
   time(): StepTime {
     const ms = Date.now()
     const seconds = Math.floor(ms / 1000)
     const nanos = (ms % 1000) * 1_000_000
     const { seconds: lastSeconds, nanos: lastNanos } = this.#last
-    if (seconds > lastSeconds || (seconds === lastSeconds && nanos > lastNanos)) {
+    const isSetBack = seconds < lastSeconds - SET_BACK_SECONDS
+    if (isSetBack || seconds > lastSeconds || (seconds === lastSeconds && nanos > lastNanos)) {
       this.#last = { seconds, nanos }
     } else {
       const next = lastNanos + TICK_NANOS

@@ -117,6 +117,11 @@ export async function mountDevice(fd: number, options: MountOptions): Promise<vo
   if (process.getuid?.() !== 0) {
     throw new FsError('NOT_PERMITTED', `mounting needs root (CAP_SYS_ADMIN): ${said}; run it with sudo`)
   }
+  if (/permission denied/i.test(said)) {
+    const how =
+      'give a container `--cap-add SYS_ADMIN --device /dev/fuse`, and let its security profile mount'
+    throw new FsError('NOT_PERMITTED', `root may not mount here, which needs CAP_SYS_ADMIN: ${how}`)
+  }
   throw new FsError('INTERNAL', `mount(8) failed: ${said}`)
 }
 
@@ -180,7 +185,9 @@ function start(
   fd?: number,
 ): { readonly child: ChildProcess; readonly ended: Promise<Run> } {
   const inherited = fd === undefined ? [] : [fd]
-  const child = spawn(program, [...words], { stdio: ['ignore', 'pipe', 'pipe', ...inherited] })
+  // What it says is looked at.
+  const env = { ...process.env, LC_ALL: 'C' }
+  const child = spawn(program, [...words], { env, stdio: ['ignore', 'pipe', 'pipe', ...inherited] })
   const parts: Buffer[] = []
   child.stdout?.on('data', (part: Buffer) => parts.push(part))
   child.stderr?.on('data', (part: Buffer) => parts.push(part))
