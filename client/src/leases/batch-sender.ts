@@ -176,6 +176,7 @@ export class BatchSender {
     const principals: Principal[] = []
     const index = new Map<string, number>()
     const operations = steps.map(step => {
+      if (step.principal === principals[0]) return wireOf(step, 0)
       const { user, groups, superuser } = step.principal
       const key = JSON.stringify([user, superuser, ...groups])
       let at = index.get(key)

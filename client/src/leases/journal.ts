@@ -121,8 +121,6 @@ export class Journal implements StepLog {
     this.#append()
     for (const step of steps) step.isWritten = true
     this.#unwritten.clear()
-    clearTimeout(this.#timer)
-    this.#timer = undefined
   }
 
   emptied(applied: number): void {

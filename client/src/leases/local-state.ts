@@ -196,10 +196,9 @@ export function queueStep<Req>(
   },
 ): QueuedStep {
   // Named one by one: a rest of them all costs as much as the operation.
-  const { method, request, caller: principal, time, inodeId, charge, isOfOpenFile } = step
+  const { method, request, caller: principal, time, inodeId = 0, charge, isOfOpenFile = false } = step
   const about = step.about.map(inode => inode.id)
-  const next = { method, request, principal, time, about, charge }
-  const queued = state.queue.add({ ...next, inodeId: inodeId ?? 0, isOfOpenFile: isOfOpenFile ?? false })
+  const queued = state.queue.add({ method, request, principal, time, about, charge, inodeId, isOfOpenFile })
   for (const inode of step.about) inode.pending = queued.ticket
   return queued
 }

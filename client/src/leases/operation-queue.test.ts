@@ -122,3 +122,11 @@ t.test('an operation that cannot be written down never happened', t => {
   t.same(queue.take(9, 1_000_000), [step], 'and goes on waiting')
   t.end()
 })
+
+t.test('a committed operation holds no bytes, however long its inode remembers it', async t => {
+  const queue = new OperationQueue(new Told())
+  const step = add(queue, '/a')
+  queue.take(1, 1_000_000)
+  queue.confirm(1)
+  t.equal(step.request.length, 0)
+})

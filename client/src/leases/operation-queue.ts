@@ -271,6 +271,8 @@ export class OperationQueue {
     for (const step of this.#sent.splice(0, count)) {
       this.#bytes -= step.request.length
       this.rooms.refund(step.charge)
+      // Inodes go on pointing to their steps.
+      step.request = NOTHING
     }
     this.#applied = applied
     this.#count -= count
@@ -367,7 +369,7 @@ const NOTHING = new Uint8Array(0)
 function encodeRequest<Req>(method: Method<Req, unknown>, request: Req): Uint8Array {
   writer.reset()
   method.request.encode(writer, request)
-  return writer.copyFrom(0)
+  return writer.copy()
 }
 
 /** The form in a batch; `principal` is an index into the batch's list. */
