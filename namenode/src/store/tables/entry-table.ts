@@ -72,6 +72,10 @@ export class EntryTable {
    * Rows of open files by id: the writer's next call finds its row without SQLite. Changed with their rows.
    */
   readonly #pinned = new Map<number, EntryRow>()
+  /** A command looks at its subject several times: for leases, for rights, and to change it. */
+  #lastRow: EntryRow | undefined
+  /** A create asks twice for its name: whether it is a link to follow, and whether it is free. */
+  #lastMissing: EntryKey | undefined
 
   /** `onChange` hears of every directory whose entries, or their attributes, are about to change. */
   constructor(db: Db, onChange: (parentId: number) => void) {
@@ -117,8 +121,13 @@ export class EntryTable {
   find(parentId: number, name: string): EntryRow | undefined {
     const cached = this.#rows.get(parentId, name)
     if (cached !== undefined) return cached
+    if (this.#lastRow?.parentId === parentId && this.#lastRow.name === name) return { ...this.#lastRow }
+    if (this.#lastMissing?.parentId === parentId && this.#lastMissing.name === name) return undefined
     const raw = this.#find.get(parentId, name)
-    if (raw === undefined) return undefined
+    if (raw === undefined) {
+      this.#lastMissing = { parentId, name }
+      return undefined
+    }
     const row = toRow(raw, parentId, name)
     this.#rows.put(row)
     return row
@@ -127,8 +136,12 @@ export class EntryTable {
   findId(id: number): EntryRow | undefined {
     const pinned = this.#pinned.get(id)
     if (pinned !== undefined) return { ...pinned }
-    const raw = this.#findId.get(id)
-    return raw === undefined ? undefined : toRow(raw, raw[NAME], raw[NAME + 1] as string)
+    if (this.#lastRow?.id !== id) {
+      const raw = this.#findId.get(id)
+      if (raw === undefined) return undefined
+      this.#lastRow = toRow(raw, raw[NAME], raw[NAME + 1] as string)
+    }
+    return { ...this.#lastRow }
   }
 
   /** Further names of an inode, the oldest first. */
@@ -146,6 +159,7 @@ export class EntryTable {
   /** False, and nothing written, when the name is taken. */
   insert(row: EntryRow): boolean {
     this.#onChange(row.parentId)
+    this.#lastMissing = undefined
     return this.#insert.run(fromRow(row)).changes === 1
   }
 
@@ -235,6 +249,8 @@ export class EntryTable {
   /** A row is about to change: nothing kept of it holds any more. */
   #touch(parentId: number, name: string): void {
     this.#rows.drop(parentId, name)
+    this.#lastRow = undefined
+    this.#lastMissing = undefined
     this.#onChange(parentId)
   }
 }
