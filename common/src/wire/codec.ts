@@ -4,6 +4,7 @@
  * is missing with the field's default. `shape` is the text that the protocol test hashes, so that no change
  * is silent.
  */
+import { compileFunction } from 'node:vm'
 import { FsError } from '../base/errors.ts'
 import type { Reader } from './reader.ts'
 import type { Writer } from './writer.ts'
@@ -130,33 +131,52 @@ export type RecordOf<F> = Simplify<
     [K in OptionalKeys<F>]?: ValueOf<F[K]> | undefined
   }
 >
-export function record<F extends Record<string, Codec<unknown>>>(fields: F): Codec<RecordOf<F>> {
-  const names = Object.keys(fields)
-  const codecs = Object.values(fields as Fields)
-  const missing: Record<string, unknown> = {}
-  for (let i = 0; i < names.length; i++) missing[names[i] as string] = (codecs[i] as Codec<unknown>).missing
-  return {
-    shape: `{${names.map((name, i) => `${name}:${(codecs[i] as Codec<unknown>).shape}`).join(',')}}`,
-    missing: missing as RecordOf<F>,
+
+export function record<F extends Fields>(fields: F): Codec<RecordOf<F>> {
+  const entries = Object.entries(fields)
+  // The first use replaces both functions: a command uses few of the protocol's hundreds of records.
+  let coding: Coding<RecordOf<F>> | undefined
+  const compiled = (): Coding<RecordOf<F>> => {
+    coding ??= Object.assign(codec, compileRecord<RecordOf<F>>(fields))
+    return coding
+  }
+  const codec: Codec<RecordOf<F>> = {
+    shape: `{${entries.map(([name, { shape }]) => `${name}:${shape}`).join(',')}}`,
+    missing: Object.fromEntries(entries.map(([name, { missing }]) => [name, missing])) as RecordOf<F>,
+    encode: (writer, value) => compiled().encode(writer, value),
+    decode: reader => compiled().decode(reader),
+  }
+  return codec
+}
+
+type Coding<T> = Pick<Codec<T>, 'encode' | 'decode'>
+
+/**
+ * Code of its own for each record, which V8 can specialise as it cannot one loop over all records' fields.
+ * Nothing goes into its text but the names that our sources declare.
+ */
+function compileRecord<T>(fields: Fields): Coding<T> {
+  const keys = Object.keys(fields).map(name => JSON.stringify(name))
+  const encodes = keys.map((key, i) => `c${i}.encode(writer, value[${key}])`)
+  const decodes = keys.map((key, i) => `${key}: reader.remaining > 0 ? c${i}.decode(reader) : c${i}.missing`)
+  const source = `return {
     encode(writer, value) {
       const start = writer.position
       writer.u32(0)
-      for (let i = 0; i < names.length; i++) {
-        ;(codecs[i] as Codec<unknown>).encode(writer, (value as Record<string, unknown>)[names[i] as string])
-      }
+      ${encodes.join(';')}
       writer.patchU32(start, writer.position - start - 4)
     },
     decode(reader) {
       const outer = reader.enter(reader.u32())
-      const value: Record<string, unknown> = {}
-      for (let i = 0; i < names.length; i++) {
-        const codec = codecs[i] as Codec<unknown>
-        value[names[i] as string] = reader.remaining > 0 ? codec.decode(reader) : codec.missing
-      }
+      const value = { ${decodes.join(',')} }
       reader.leave(outer)
-      return value as RecordOf<F>
+      return value
     },
-  }
+  }`
+  return compileFunction(
+    source,
+    keys.map((_, i) => `c${i}`),
+  )(...Object.values(fields))
 }
 
 /** The empty record, for methods that ask or answer nothing. */

@@ -75,7 +75,8 @@ export function decodeCommand(bytes: Buffer): Command {
   const who = reader.u8()
   const superuser = (who & WHO.superuser) !== 0
   const person = who & WHO.person ? personCodec.decode(reader) : undefined
-  const groups = Array.from({ length: reader.u16() }, () => reader.text())
+  const groups: string[] = []
+  for (let left = reader.u16(); left > 0; left--) groups.push(reader.text())
   const envelope = {
     user,
     superuser,
