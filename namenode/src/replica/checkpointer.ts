@@ -20,8 +20,8 @@ const WAL_REST_BYTES = 4 * 1024 * 1024
 const WAL_BYTES_MAX = 256 * 1024 * 1024
 /** A stop leaves a larger WAL to the next start rather than keep its caller waiting, in bytes. */
 const WAL_STOP_BYTES = 16 * 1024 * 1024
-/** Starting the worker costs 0.2 s of CPU, so a busy shard keeps it. In milliseconds. */
-const WORKER_IDLE_MS = 20_000
+/** The worker takes some 45 MB, so it is not kept between checkpoints. In milliseconds. */
+const WORKER_IDLE_MS = 1_000
 const LOOK_MS = 500
 /** A quiet shard is checkpointed after so long, so that a restart replays little, in milliseconds. */
 const QUIET_MS = 30_000
