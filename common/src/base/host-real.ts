@@ -7,6 +7,7 @@ export function realHost(): Host {
     clock: { wall, monotonicMs },
     random: { bytes: count => randomBytes(count), fraction: () => Math.random() },
     timers: {
+      soon: body => void setImmediate(body),
       after(delayMs, body) {
         const timer = setTimeout(body, delayMs)
         timer.unref()

@@ -28,6 +28,8 @@ export interface Random {
 }
 
 export interface Timers {
+  /** Runs `body` at the end of this turn of the event loop. */
+  soon(body: () => void): void
   /** Runs `body` once after `delayMs`; does not keep the process alive. Returns the cancel function. */
   after(delayMs: number, body: () => void): () => void
   /** Runs `body` every `periodMs`; does not keep the process alive. Returns the cancel function. */

@@ -36,7 +36,7 @@ export const SEGMENT_BYTES_DEFAULT = 32 * 1024 * 1024
 
 export class SegmentedLog {
   readonly #disk: LogDisk
-  readonly #segmentBytes: number
+  readonly segmentBytes: number
   #segments: Segment[] = []
   #spare: Promise<LogFile | undefined> | undefined
   /** Set when the spare is there, so that the log rolls without waiting. */
@@ -56,7 +56,7 @@ export class SegmentedLog {
 
   constructor(disk: LogDisk, segmentBytes = SEGMENT_BYTES_DEFAULT) {
     this.#disk = disk
-    this.#segmentBytes = segmentBytes
+    this.segmentBytes = segmentBytes
   }
 
   get lastIndex(): number {
@@ -93,7 +93,7 @@ export class SegmentedLog {
   }
 
   get bytes(): number {
-    return this.#segments.length * this.#segmentBytes
+    return this.#segments.length * this.segmentBytes
   }
 
   /** Opens the segments and checks every frame. An empty log starts behind `baseIndex`. Throws CORRUPT. */
@@ -301,7 +301,7 @@ export class SegmentedLog {
    * newest ones.
    */
   removeThrough(index: number, keptBytes = 0): void {
-    while (this.#segments.length > 1 && this.bytes - this.#segmentBytes >= keptBytes) {
+    while (this.#segments.length > 1 && this.bytes - this.segmentBytes >= keptBytes) {
       const [first, second] = this.#segments as [Segment, Segment]
       if (second.header.firstIndex > index + 1) return
       first.file.close()
@@ -338,7 +338,7 @@ export class SegmentedLog {
     this.#spareReady = undefined
     this.#spareError = undefined
     this.#disk.remove(SPARE_NAME)
-    this.#spare = this.#disk.prepare(SPARE_NAME, this.#segmentBytes).then(
+    this.#spare = this.#disk.prepare(SPARE_NAME, this.segmentBytes).then(
       file => {
         this.#spareReady = file
         return file

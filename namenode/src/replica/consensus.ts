@@ -2,9 +2,12 @@
  * How a replica asks for an order of entries, whoever agrees on it. A shard is a Raft group from the first
  * day; a group of one voter commits when its own disk has the entry.
  */
+
 import type { FsError } from '@hopbine/common/base/errors.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
-import type { MemberId } from '../raft/messages.ts'
+import type { Configuration } from '../raft/configuration.ts'
+import type { MemberId, SnapshotFacts } from '../raft/messages.ts'
+import type { Role } from '../raft/raft-core.ts'
 
 export interface Consensus {
   /** Term of this leader. */
@@ -32,4 +35,22 @@ export interface ConsensusEvents {
   onDeposed?(leader: MemberId): void
   /** The disk failed in a way after which nothing may be trusted: the process must stop. */
   onFailed(error: Error): void
+}
+
+export interface ConsensusFacts {
+  readonly role: Role
+  readonly term: number
+  readonly leader: MemberId
+  readonly lastIndex: number
+  readonly committed: number
+  readonly configuration: Configuration
+  /** How far a member's log is known to agree; -1: not known. */
+  matchedOf(id: MemberId): number
+  /** A change of membership is not committed to its end. */
+  readonly isChanging: boolean
+  readonly isDiskStalled: boolean
+  readonly hasLostEntries: boolean
+  hasCaughtUp(id: MemberId): boolean
+  /** What the state after an applied entry stands for; undefined if the log has forgotten the entry. */
+  describe(index: number): SnapshotFacts | undefined
 }

@@ -19,7 +19,13 @@ export class ProposalBatches {
   /** Batches that are being stored. */
   #taken: Batch[] = []
   readonly #spares: Writer[] = []
+  readonly #bytesMax: number
   pendingBytes = 0
+
+  /** A batch becomes one frame, which must fit into a segment of the log. */
+  constructor(segmentBytes: number) {
+    this.#bytesMax = Math.min(BATCH_BYTES_MAX, segmentBytes / 2)
+  }
 
   /** Encodes a proposal; what `encode` throws leaves nothing behind. */
   add(index: number, term: number, encode: (writer: Writer) => void): ProposedEntry {
@@ -94,7 +100,7 @@ export class ProposalBatches {
     for (const entry of entries.slice(at, at + BATCH_ENTRIES_MAX)) {
       const isAlone = entry.kind === 'configuration' || kind === 'configuration'
       bytes += entry.data.length
-      if (end > at && (isAlone || entry.term !== term || bytes > BATCH_BYTES_MAX)) break
+      if (end > at && (isAlone || entry.term !== term || bytes > this.#bytesMax)) break
       if (end > at && entry instanceof ProposedEntry && entry.batch === this.#open[0]) break
       end += 1
     }
@@ -122,7 +128,7 @@ export class ProposalBatches {
   #batchFor(index: number, term: number): Batch {
     const last = this.#open.at(-1)
     const follows = last?.term === term && last.firstIndex + last.entries === index
-    const hasRoom = (last?.entries ?? 0) < BATCH_ENTRIES_MAX && (last?.writer.position ?? 0) < BATCH_BYTES_MAX
+    const hasRoom = (last?.entries ?? 0) < BATCH_ENTRIES_MAX && (last?.writer.position ?? 0) < this.#bytesMax
     if (follows && hasRoom) return last
     const writer = this.#spares.pop() ?? new Writer(64 * 1024)
     writer.reset()

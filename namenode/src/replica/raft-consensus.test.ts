@@ -1,8 +1,12 @@
 import type { FsError } from '@hopbine/common/base/errors.ts'
+import { realHost } from '@hopbine/common/base/host-real.ts'
 import t from 'tap'
+import { FRAME_HEADER_BYTES, VOTE_FRAME_BYTES } from '../log/frame.ts'
 import { SegmentedLog } from '../log/segmented-log.ts'
+import { commandEntry } from '../raft/testing/test-group.ts'
 import { MemoryLogDisk } from '../testing/memory-log-disk.ts'
 import { RaftConsensus } from './raft-consensus.ts'
+import { frameOf } from './stored-entries.ts'
 
 async function openVoter(segmentBytes = 4096) {
   const disk = new MemoryLogDisk()
@@ -12,6 +16,7 @@ async function openVoter(segmentBytes = 4096) {
   const voter = new RaftConsensus({
     log,
     appliedTerm: 0,
+    timers: realHost().timers,
     random: () => 0.5,
     events: {
       onCommitted: index => seen.committed.push(index),
@@ -160,8 +165,49 @@ t.test('each start begins a term, and the vote for it outlives crash and segment
   await again.open(log.lastIndex, 1)
   t.same(again.vote, { term: 1, vote: 1 })
   const events = { onCommitted: () => undefined, onRefused: () => undefined, onFailed: t.fail }
-  const next = new RaftConsensus({ log: again, appliedTerm: 1, random: () => 0, events })
+  const next = new RaftConsensus({
+    log: again,
+    appliedTerm: 1,
+    timers: realHost().timers,
+    random: () => 0,
+    events,
+  })
   await next.lead()
   t.equal(next.term, 2)
   t.match([...again.read(log.lastIndex + 1)], [{ term: 2, bytes: Buffer.alloc(0) }])
+})
+
+// Found by `bench sim --replicas`.
+t.test('a vote begins a segment, and the next append takes that back with the entry before it', async t => {
+  const log = new SegmentedLog(new MemoryLogDisk(), 4096)
+  await log.open(0, 0)
+  // Room is left for one vote and not for two.
+  while (log.fits(VOTE_FRAME_BYTES * 2 - FRAME_HEADER_BYTES))
+    log.append(frameOf([commandEntry(log.lastIndex + 1, 1)]).bytes, 1, 1)
+  const last = log.lastIndex
+  const stored = Promise.withResolvers<void>()
+  const consensus = new RaftConsensus({
+    ...{ log, appliedTerm: 0, random: () => 0, timers: { ...realHost().timers, soon: body => body() } },
+    events: { onCommitted: () => undefined, onRefused: () => undefined, onFailed: stored.reject },
+    group: {
+      ...{ self: 1, voters: [1, 2, 3], appliedIndex: 0 },
+      send: ({ type, term }) => type === 'append-response' && term === 3 && stored.resolve(),
+    },
+  })
+  // The first keeps the disk busy, so that the second and the append are written together.
+  for (const term of [2, 3])
+    consensus.step({ type: 'heartbeat', from: term, to: 1, term, commit: 0, round: 0 })
+  const entries = [commandEntry(last, 3, 'x'.repeat(100))]
+  consensus.step({
+    type: 'append',
+    from: 3,
+    to: 1,
+    term: 3,
+    prevIndex: last - 1,
+    prevTerm: 1,
+    commit: 0,
+    entries,
+  })
+  await stored.promise
+  t.match(log, { lastIndex: last, lastTerm: 3, vote: { term: 3 } })
 })

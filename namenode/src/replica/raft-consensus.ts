@@ -9,9 +9,10 @@
 
 import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import type { Timers } from '@hopbine/common/base/host.ts'
 import type { Writer } from '@hopbine/common/wire/writer.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
-import { type Configuration, makeConfiguration, membersOf } from '../raft/configuration.ts'
+import { makeConfiguration, membersOf } from '../raft/configuration.ts'
 import type { MembershipChange } from '../raft/membership.ts'
 import {
   type Entry,
@@ -22,10 +23,10 @@ import {
   NOBODY,
   type SnapshotFacts,
 } from '../raft/messages.ts'
-import { RaftCore, type Role } from '../raft/raft-core.ts'
+import { RaftCore } from '../raft/raft-core.ts'
 import type { Ready } from '../raft/ready.ts'
 import { DEFAULT_SETTINGS } from '../raft/settings.ts'
-import type { Consensus, ConsensusEvents } from './consensus.ts'
+import type { Consensus, ConsensusEvents, ConsensusFacts } from './consensus.ts'
 import { ProposalBatches } from './proposal-batches.ts'
 import { type ReadIndexDone, ReadRequests } from './read-requests.ts'
 import { ReadyWriter } from './ready-writer.ts'
@@ -46,6 +47,7 @@ export interface RaftConsensusOptions {
   readonly appliedTerm: number
   /** Uniform in [0, 1). */
   readonly random: () => number
+  readonly timers: Timers
   readonly events: ConsensusEvents
   /** Undefined for a group of this member alone. */
   readonly group?: GroupOptions
@@ -70,29 +72,12 @@ export interface GroupOptions {
   onLogDamaged?(): void
 }
 
-export interface ConsensusFacts {
-  readonly role: Role
-  readonly term: number
-  readonly leader: MemberId
-  readonly lastIndex: number
-  readonly committed: number
-  readonly configuration: Configuration
-  /** How far a member's log is known to agree; -1: not known. */
-  matchedOf(id: MemberId): number
-  /** A change of membership is not committed to its end. */
-  readonly isChanging: boolean
-  readonly isDiskStalled: boolean
-  readonly hasLostEntries: boolean
-  hasCaughtUp(id: MemberId): boolean
-  /** What the state after an applied entry stands for; undefined if the log has forgotten the entry. */
-  describe(index: number): SnapshotFacts | undefined
-}
-
 export class RaftConsensus implements Consensus {
   readonly #log: SegmentedLog
+  readonly #timers: Timers
   readonly #core: RaftCore
   readonly #events: ConsensusEvents
-  readonly #batches = new ProposalBatches()
+  readonly #batches: ProposalBatches
   readonly #writer: ReadyWriter
   #committed: number
   readonly #group: GroupOptions | undefined
@@ -106,9 +91,11 @@ export class RaftConsensus implements Consensus {
   /** Who waits for this member to lead. */
   #candidature: { resolve(): void; reject(error: Error): void } | undefined
 
-  constructor({ log, appliedTerm, random, events, group }: RaftConsensusOptions) {
+  constructor({ log, appliedTerm, random, timers, events, group }: RaftConsensusOptions) {
     this.#group = group
     this.#log = log
+    this.#timers = timers
+    this.#batches = new ProposalBatches(log.segmentBytes)
     this.#events = events
     this.#reads = new ReadRequests(random())
     const { lastIndex, lastTerm, vote } = log
@@ -119,6 +106,7 @@ export class RaftConsensus implements Consensus {
     this.#committed = hardState.commit
     this.#writer = new ReadyWriter({
       log,
+      timers,
       batches: this.#batches,
       vote: hardState,
       waitsForRoom: group !== undefined,
@@ -321,7 +309,7 @@ export class RaftConsensus implements Consensus {
   #plan(isUrgent = false): void {
     if (this.#isPlanned || (this.#writer.isBusy && !isUrgent)) return
     this.#isPlanned = true
-    setImmediate(() => {
+    this.#timers.soon(() => {
       this.#isPlanned = false
       this.#takeReady()
       this.#tellCommitted()

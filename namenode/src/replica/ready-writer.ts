@@ -3,7 +3,9 @@
  * while the sync before was under way. A failed fsync is never tried again, since the kernel may have dropped
  * the pages.
  */
+
 import { type FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import type { Timers } from '@hopbine/common/base/host.ts'
 import { FRAME_HEADER_BYTES } from '../log/frame.ts'
 import type { SegmentedLog } from '../log/segmented-log.ts'
 import type { HardState } from '../raft/messages.ts'
@@ -13,6 +15,7 @@ import type { EntryFrame } from './stored-entries.ts'
 
 export interface ReadyWriterOptions {
   readonly log: SegmentedLog
+  readonly timers: Timers
   readonly batches: ProposalBatches
   /** What is stored at start. */
   readonly vote: HardState
@@ -78,7 +81,10 @@ export class ReadyWriter {
     let fresh = isFresh
     try {
       for (const [offset, job] of jobs.slice(from).entries()) {
+        const { lastIndex } = log
         if (!this.#prepare(job)) return this.#rollAnd(jobs, from + offset)
+        // The fresh segment went with what was taken back.
+        if (log.lastIndex < lastIndex) fresh = false
         for (const [position, { bytes, entries, term, isConfiguration }] of job.frames.entries()) {
           if (!fresh && !log.fits(bytes.length - FRAME_HEADER_BYTES)) {
             job.frames = job.frames.slice(position)
@@ -110,7 +116,7 @@ export class ReadyWriter {
   }
 
   #rollAnd(jobs: readonly Job[], from: number): void {
-    const { log, waitsForRoom, onFailed, onWaiting } = this.#options
+    const { log, timers, waitsForRoom, onFailed, onWaiting } = this.#options
     log.roll().then(
       () => this.#write(jobs, from, true),
       (error: Error) => {
@@ -118,7 +124,7 @@ export class ReadyWriter {
         if (!isFsError(error)) return onFailed(error)
         if (!waitsForRoom) return this.#sync(jobs, error)
         onWaiting(error)
-        setTimeout(() => this.#rollAnd(jobs, from), ROOM_MS).unref()
+        timers.after(ROOM_MS, () => this.#rollAnd(jobs, from))
       },
     )
   }

@@ -19,7 +19,8 @@ import type { MemberId, Message } from '../raft/messages.ts'
 import type { Reply } from '../store/sessions.ts'
 import type { Tx } from '../store/tx.ts'
 import { type Command, decodeCommand, type Envelope, encodeCommand } from './command.ts'
-import { type ConsensusFacts, type GroupOptions, RaftConsensus } from './raft-consensus.ts'
+import type { ConsensusFacts } from './consensus.ts'
+import { type GroupOptions, RaftConsensus } from './raft-consensus.ts'
 import type { ReadIndexDone } from './read-requests.ts'
 import { StateMachine } from './state-machine.ts'
 
@@ -91,6 +92,7 @@ export class Replica {
       log: options.log,
       appliedTerm: this.machine.appliedTerm,
       random: () => options.host.random.fraction(),
+      timers: options.host.timers,
       events: {
         onCommitted: index => this.#onCommitted(index),
         onRefused: (from, error) => this.#onRefused(from, error),

@@ -23,6 +23,7 @@ export class TestClock {
     },
     random: { bytes: count => Buffer.alloc(count, 7), fraction: () => 0.5 },
     timers: {
+      soon: body => void setImmediate(body),
       after: (delayMs, body) => this.#add({ atMs: this.#ms + delayMs, periodMs: 0, body }),
       every: (periodMs, body) => this.#add({ atMs: this.#ms + periodMs, periodMs, body }),
     },
