@@ -2,14 +2,18 @@
  * `hopbine bench sim`: runs simulated groups from many seeds, or from one to replay it, and reports what was
  * simulated and what went wrong. With `--planted` it measures how many seeds it takes to find each known bug.
  */
+
 import { execFile } from 'node:child_process'
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { TraceEvent } from '@hopbine/namenode/raft/trace.ts'
+import { UsageError } from '../failure.ts'
 import { optionLines, parseOptions, type Values } from '../options.ts'
 import { PLANTED_BUGS } from './planted-bugs.ts'
 import type { PlantedResult } from './planted-run.ts'
+import { REPLICA_BUGS } from './replicas/replica-bugs.ts'
+import { simulateReplicas } from './replicas/replica-simulation.ts'
 import { type SimulationReport, simulate } from './simulation.ts'
 
 const OPTIONS = [
@@ -17,6 +21,11 @@ const OPTIONS = [
   { name: 'seed', type: 'count', default: 1, sentence: 'Seed of the first run.' },
   { name: 'seconds', type: 'count', default: 60, minimum: 1, sentence: 'Simulated time with faults a run.' },
   { name: 'calls', type: 'count', default: 5, minimum: 1, sentence: 'Client calls a simulated second.' },
+  {
+    name: 'replicas',
+    type: 'flag',
+    sentence: 'Run whole replicas, with their logs and SQLite, not only cores.',
+  },
   { name: 'trace', type: 'text', sentence: 'File for the steps of one run, for the TLA+ specification.' },
   { name: 'history', type: 'text', sentence: 'File for what the clients of one run did and saw.' },
   { name: 'planted', type: 'flag', sentence: 'Count the seeds that find each planted bug instead.' },
@@ -50,8 +59,10 @@ export async function runSim(args: readonly string[]): Promise<number> {
     return 0
   }
   const values = parseOptions(OPTIONS, args)
+  if (values.replicas && values.trace !== undefined)
+    throw new UsageError('only cores write traces: leave --replicas out')
   if (values.planted) return await findPlanted(values)
-  const report = runSeeds(values, text => process.stderr.write(`${text}\n`))
+  const report = await runSeeds(values, text => process.stderr.write(`${text}\n`))
   process.stdout.write(`${values.json ? JSON.stringify(report) : describe(report)}\n`)
   return report.violations > 0 ? 1 : 0
 }
@@ -73,10 +84,10 @@ function describe(report: SimReport): string {
 }
 
 /** Runs seed after seed; what goes wrong is told with the command that replays it. */
-export function runSeeds(
-  { seed: first, seeds, seconds, calls, trace, history }: Omit<SimValues, 'planted' | 'json'>,
+export async function runSeeds(
+  { seed: first, seeds, seconds, calls, replicas, trace, history }: Omit<SimValues, 'planted' | 'json'>,
   tell: (text: string) => void,
-): SimReport {
+): Promise<SimReport> {
   const startMs = performance.now()
   const sums = {
     simulatedMs: 0,
@@ -92,7 +103,7 @@ export function runSeeds(
   const recorder = trace === undefined ? undefined : new LineFile(trace)
   const historian = history === undefined ? undefined : new LineFile(history)
   for (let seed = first; seed < first + seeds; seed++) {
-    const report = simulate({
+    const report = await (replicas ? simulateReplicas : simulate)({
       ...{ seed, seconds, callsPerSecond: calls },
       ...(recorder === undefined
         ? {}
@@ -104,7 +115,8 @@ export function runSeeds(
     sums.violations += 1
     const { message, atMs } = report.violation
     tell(`seed ${seed} after ${(atMs / 1000).toFixed(3)} s: ${message}`)
-    tell(`  again: hopbine bench sim --seeds 1 --seed ${seed} --seconds ${seconds} --calls ${calls}`)
+    const again = `--seeds 1 --seed ${seed} --seconds ${seconds} --calls ${calls}`
+    tell(`  again: hopbine bench sim ${replicas ? '--replicas ' : ''}${again}`)
   }
   recorder?.close()
   historian?.close()
@@ -129,7 +141,7 @@ function addUp(sums: Record<string, number>, faults: Record<string, number>, rep
 /** One process a bug, one after the other: each loads its own wrong sources. */
 async function findPlanted({ seeds, seconds }: SimValues): Promise<number> {
   let missed = 0
-  for (const { name, sentence } of PLANTED_BUGS) {
+  for (const { name, sentence } of [...PLANTED_BUGS, ...REPLICA_BUGS]) {
     const { seed, rule } = await runPlanted(name, seeds, seconds)
     if (seed === undefined) missed += 1
     const found = seed === undefined ? `not found in ${seeds} seeds` : `seed ${seed}, ${rule}`

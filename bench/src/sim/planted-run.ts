@@ -2,10 +2,12 @@
  * Runs the simulator with one planted bug, in a process of its own, until it is found: `planted-run.ts NAME
  * SEEDS SECONDS`. Prints one JSON line.
  */
+
 import { registerHooks } from 'node:module'
 import { argv, stdout } from 'node:process'
 import { assert } from '@hopbine/common/base/assert.ts'
 import { PLANTED_BUGS, type PlantedBug, type SourceEdit } from './planted-bugs.ts'
+import { REPLICA_BUGS } from './replicas/replica-bugs.ts'
 
 export interface PlantedResult {
   readonly name: string
@@ -37,14 +39,16 @@ function plant(bug: PlantedBug): void {
 }
 
 const [name, seeds, seconds] = argv.slice(2)
-const bug = PLANTED_BUGS.find(bug => bug.name === name)
+const bug = [...PLANTED_BUGS, ...REPLICA_BUGS].find(bug => bug.name === name)
 assert(bug !== undefined, `there is a planted bug ${name}`)
 plant(bug)
 // Only now: what is imported at the top would be loaded before the bug is planted.
-const { simulate } = await import('./simulation.ts')
+const simulate = REPLICA_BUGS.includes(bug)
+  ? (await import('./replicas/replica-simulation.ts')).simulateReplicas
+  : (await import('./simulation.ts')).simulate
 let result: PlantedResult = { name: bug.name, seed: undefined, rule: undefined }
 for (let seed = 1; seed <= Number(seeds) && result.seed === undefined; seed++) {
-  const { violation } = simulate({ seed, seconds: Number(seconds), callsPerSecond: 20 })
+  const { violation } = await simulate({ seed, seconds: Number(seconds), callsPerSecond: 20 })
   if (violation !== undefined) result = { name: bug.name, seed, rule: violation.rule }
 }
 stdout.write(`${JSON.stringify(result)}\n`)

@@ -15,13 +15,13 @@ const SEEDS = 300
  */
 const RARE: ReadonlySet<string> = new Set(['own-vote-unsaved', 'lease-forgotten-at-restart'])
 const PLANTED_SEEDS = 300
-const RUN = { seconds: 30, calls: 5, trace: undefined, history: undefined }
+const RUN = { seconds: 30, calls: 5, replicas: false, trace: undefined, history: undefined }
 
 t.test(`${SEEDS} seeds break no rule, and every group comes right afterwards`, async t => {
   const told: string[] = []
   const seed = 1 + (randomRuns(1).seed % 1_000_000)
   t.comment(`seeds from ${seed} on`)
-  const report = runSeeds({ ...RUN, seed, seeds: SEEDS }, text => told.push(text))
+  const report = await runSeeds({ ...RUN, seed, seeds: SEEDS }, text => told.push(text))
   t.comment(JSON.stringify(report))
   t.same(told, [])
   t.ok(report.elections > SEEDS && report.answered > 10 * SEEDS, 'something happened')

@@ -97,7 +97,7 @@ export function simulate({ seed, seconds, callsPerSecond, trace }: SimulationOpt
 }
 
 /** Code that stumbles is as wrong as code that breaks a rule. */
-function violationOf(error: Error): { rule: string; message: string } {
+export function violationOf(error: Error): { rule: string; message: string } {
   if (error instanceof Violation) return { rule: error.rule, message: error.message }
   if (error instanceof AssertionError) return { rule: 'assertion', message: error.message }
   return { rule: 'error', message: error.stack ?? error.message }

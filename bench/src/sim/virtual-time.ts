@@ -26,15 +26,23 @@ export class VirtualTime {
 
   /** Runs what is due until then. */
   runUntil(endMs: number): void {
-    for (;;) {
-      const first = this.#heap[0]
-      if (first === undefined || first.atMs > endMs) break
-      this.#removeFirst()
-      this.nowMs = first.atMs
-      this.events += 1
-      first.body()
-    }
+    while (this.runNext(endMs));
     this.nowMs = endMs
+  }
+
+  /** Runs one event. False if none is due until then. */
+  runNext(endMs: number): boolean {
+    const first = this.#heap[0]
+    if (first === undefined || first.atMs > endMs) return false
+    this.#removeFirst()
+    this.nowMs = first.atMs
+    this.events += 1
+    first.body()
+    return true
+  }
+
+  sleep(ms: number): Promise<undefined> {
+    return new Promise(resolve => this.after(ms, () => resolve(undefined)))
   }
 
   #removeFirst(): void {

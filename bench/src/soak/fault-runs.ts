@@ -10,6 +10,7 @@ const HOPBINE = join(import.meta.dirname, '../../../scripts/hopbine')
 /** Words for `hopbine bench`, which end in the option that takes `count`. */
 export const FAULT_RUNS = [
   { name: 'sim', words: 'sim --seeds', count: 10_000 },
+  { name: 'sim-replicas', words: 'sim --replicas --calls 20 --seeds', count: 1000 },
   { name: 'kills', words: 'partitions --faults kill --rounds', count: 200 },
   { name: 'partitions', words: 'partitions --faults stop,oversleep,isolate,mute,deafen --rounds', count: 20 },
   { name: 'partitions-5', words: 'partitions --members 5 --lease-reads --rounds', count: 10 },

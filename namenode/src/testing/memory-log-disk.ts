@@ -23,6 +23,8 @@ export class MemoryLogDisk implements LogDisk {
   failRemove: Error | undefined
   /** Times that a file was asked to become durable, failed ones included. */
   syncs = 0
+  /** Decides when a sync ends. */
+  schedule = (end: () => void): unknown => setImmediate(end)
 
   list(): string[] {
     return [...this.files.keys()].sort()
@@ -92,7 +94,7 @@ export class MemoryLogDisk implements LogDisk {
         stored.content.set(bytes, position)
       },
       sync: done => {
-        setImmediate(() => done(sync()))
+        this.schedule(() => done(sync()))
       },
       syncNow() {
         const error = sync()

@@ -1,7 +1,9 @@
 /** One replica of a shard without a log: a database in memory and the real state machine on it. Test only. */
+
 import assert from 'node:assert/strict'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
+import Database from 'better-sqlite3'
 import type { ReadOperation } from '../operations/operation.ts'
 import { Datanodes } from '../placement/datanodes.ts'
 import type { Command } from '../replica/command.ts'
@@ -24,6 +26,13 @@ export const FIRST_STATE: FirstState = {
   owner: OPERATOR.user,
   group: OPERATOR.user,
   seconds: 1_700_000_000,
+}
+
+/** A store in memory from what another one serialised. */
+export function openImage(image: Buffer): Database.Database {
+  const db = new Database(image)
+  db.pragma('foreign_keys = ON')
+  return db
 }
 
 const TERM = 1
