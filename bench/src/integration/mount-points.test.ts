@@ -1,5 +1,6 @@
 // test-timeout-seconds: 400
 /** Where one can mount and where not, in clear words; the helper of mount(8); and what a mount must bear. */
+
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs/promises'
@@ -9,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { FileSystem } from '@hopbine/client/index.ts'
+import { IS_FULL_LENGTH } from '@hopbine/common/testing/random-runs.ts'
 import t from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
 import { memoryOf } from '../machine/process-usage.ts'
@@ -166,7 +168,7 @@ t.test('umount says at once that a mount is in use whose daemon answers', async 
 })
 
 t.test('a large directory is read in bounded memory, each name once', async t => {
-  const files = 30_000
+  const files = IS_FULL_LENGTH ? 1_000_000 : 30_000
   await client.mkdirs('/large')
   const name = (index: number): string => `a-name-of-some-length-${String(index).padStart(7, '0')}`
   for (let index = 0; index < files; index += 500) {
@@ -175,13 +177,11 @@ t.test('a large directory is read in bounded memory, each name once', async t =>
   }
   const mounted = await Mounted.start(home)
   try {
-    await mounted.run('ls', '-f', 'large')
+    const count = async (filter: string): Promise<number> =>
+      Number(await mounted.run('sh', '-c', `ls -f large | ${filter} | wc -l`))
+    await count('cat')
     const before = (await memoryOf(mounted.pid)).rssBytes
-    for (let time = 0; time < 3; time++) {
-      const found = (await mounted.run('ls', '-f', 'large')).trim().split('\n')
-      t.equal(new Set(found).size, files + 2)
-      t.equal(found.length, files + 2)
-    }
+    for (const filter of ['cat', 'LC_ALL=C sort -u', 'cat']) t.equal(await count(filter), files + 2)
     const grown = (await memoryOf(mounted.pid)).rssBytes - before
     t.ok(grown < 48 * MIB, `grew by ${Math.round(grown / MIB)} MiB`)
   } finally {
