@@ -3,9 +3,11 @@
  * A leased namespace against a real namenode: every answer is the one that the namenode itself would give,
  * and after a sync the namenode says exactly what was said here, to the nanosecond.
  */
+
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectSession } from '@hopbine/client/fs/find-server.ts'
+import { ClusterClock } from '@hopbine/client/leases/cluster-clock.ts'
 import { LeaseCounters } from '@hopbine/client/leases/lease-counters.ts'
 import { LeaseKeeper } from '@hopbine/client/leases/lease-keeper.ts'
 import { LeasedNamespace } from '@hopbine/client/leases/leased-namespace.ts'
@@ -436,6 +438,7 @@ t.test('a recall that crossed the release does not end the next lease of that di
     self: { user: 'root', groups: ['root'], superuser: true, key: '' },
     counters,
     clock: new LeaseClock(),
+    wall: new ClusterClock(),
     isOpenForWriting: undefined,
   })
   t.teardown(async () => {

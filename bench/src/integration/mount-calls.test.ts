@@ -140,6 +140,13 @@ t.test('a clock that jumps loses nothing, and times are right again when it is',
     process.env.NODE_OPTIONS = options
   })
   const names = ['before', 'ahead', 'behind', 'after']
+  const untilRight = async (): Promise<void> => {
+    for (const endMs = performance.now() + 60_000; performance.now() < endMs; await sleep(200)) {
+      await fs.writeFile(jumping.path('after'), 'after')
+      if (Math.abs((await fs.stat(jumping.path('after'))).mtimeMs - Date.now()) < DAY_MS / 2) return
+    }
+    t.fail('times stay wrong')
+  }
   try {
     // Until times are the mount's own.
     for (let made = 0; (await jumping.figures()).leases?.directories === 0; await sleep(100)) {
@@ -149,7 +156,10 @@ t.test('a clock that jumps loses nothing, and times are right again when it is',
       await fs.truncate(`${folder}/days`, { ahead: 2, behind: 0 }[name] ?? 1)
       await fs.writeFile(jumping.path(name), name)
     }
-    t.ok(Math.abs((await fs.stat(jumping.path('after'))).mtimeMs - Date.now()) < DAY_MS / 2)
+    await untilRight()
+    await fs.truncate(`${folder}/days`, 2)
+    // A clock that stays wrong is corrected by the next heartbeat.
+    await untilRight()
   } finally {
     await jumping.remove()
   }

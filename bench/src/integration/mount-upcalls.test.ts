@@ -1,5 +1,6 @@
 // test-timeout-seconds: 300
 /** How often the kernel asks a mount, and what an answer costs beside it: counted, not timed. */
+import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
@@ -97,4 +98,25 @@ t.test('a file that is only read has its close not told, unless it was locked', 
   ].join('\n')
   const locked = await counted(() => mount.run('python3', '-c', script, mount.path('closed', 'file-1')))
   t.equal(locked.upcalls.flush, 2, 'the second descriptor ends the lock of the first')
+})
+
+t.test('a new file of one block is written under the lease, and outlives the daemon', async t => {
+  await fs.mkdir(mount.path('read', 'blocks'))
+  const contents = names
+    .slice(0, 10)
+    .map(name => [mount.path('read', 'blocks', name), randomBytes(200_000)] as const)
+  const { leases } = await counted(async () => {
+    for (const [path, bytes] of contents) {
+      await using file = await fs.open(path, 'wx')
+      await file.writeFile(bytes)
+      await file.utimes(1, 1)
+    }
+  })
+  t.ok((leases.forwarded ?? 0) < contents.length, `${leases.forwarded} calls went to the namenode alone`)
+  await mount.crash()
+  await mount.mount()
+  for (const [path, bytes] of contents) {
+    t.equal((await fs.stat(path)).mtimeMs, 1000)
+    t.ok(bytes.equals(await fs.readFile(path)))
+  }
 })

@@ -1,9 +1,8 @@
 /** Why a call cannot be answered at once from what is known here, and what to do about it. */
 export class Detour {
-  readonly kind: 'lease' | 'reach' | 'wait' | 'forward' | 'upgrade' | 'content'
+  readonly kind: 'lease' | 'reach' | 'wait' | 'forward' | 'upgrade' | 'content' | 'block'
   /**
-   * `lease`: directories to acquire. `reach`: the one whose way up is to be proved. `upgrade`, `content`: a
-   * file.
+   * `lease`: directories to acquire. `reach`: the one whose way up is to be proved. Others: a file.
    */
   readonly inodeIds: readonly number[]
   /** `wait`: what to wait for, before the call is tried again. */
@@ -33,6 +32,11 @@ export class Detour {
   /** The content of a small file, and of those that may be read next, is with the namenode. */
   static content(inodeId: number): Detour {
     return new Detour('content', [inodeId])
+  }
+
+  /** A new file needs its first block. */
+  static block(inodeId: number): Detour {
+    return new Detour('block', [inodeId])
   }
 
   static wait(until: Promise<unknown>): Detour {

@@ -2,11 +2,16 @@
  * Takes leases of directories and gives them back: when they are asked for, when others want them, and when
  * there are too many. A directory that is on its way in or out makes local calls wait.
  */
+
 import { type FsError, isFsError } from '@hopbine/common/base/errors.ts'
-import { acquireDirectory, releaseDirectory } from '@hopbine/common/protocol/directory-leases.ts'
+import {
+  acquireDirectory,
+  releaseDirectory,
+  reserveFirstBlock,
+} from '@hopbine/common/protocol/directory-leases.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { append } from '@hopbine/common/protocol/metadata.ts'
-import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
+import type { RequestOptions, RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { LeaseCounters } from './lease-counters.ts'
 import type { LocalDirectory, LocalInode } from './overlay.ts'
 import type { Tenure } from './tenure.ts'
@@ -201,6 +206,18 @@ export class LeaseKeeper {
       await work
     } finally {
       if (inode.busy === settled) inode.busy = undefined
+    }
+  }
+
+  /** Nothing in the queue is waited for. A namenode of an older version gives blocks to open files only. */
+  async reserveBlock(inode: LocalInode, options: RequestOptions): Promise<void> {
+    const request = { inodeId: inode.id, replication: inode.status.replication }
+    try {
+      const { block } = await this.#parts.rpc.call(reserveFirstBlock, request, options)
+      inode.firstBlock = { ...block, capability: Buffer.from(block.capability) }
+    } catch (error) {
+      if (!isFsError(error, 'VERSION_MISMATCH') && !isFsError(error, 'UNKNOWN_METHOD')) throw error
+      inode.firstBlock = undefined
     }
   }
 

@@ -3,19 +3,21 @@
  * and handed in later; all others go to the namenode. What was answered here is in a journal, is committed
  * within a second, and before that whenever anybody else looks.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { LeaseClock } from '@hopbine/common/base/lease-clock.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { within } from '@hopbine/common/base/within.ts'
 import { attachQueue, closeQueue, LEASE_TERM_MS, recall } from '@hopbine/common/protocol/directory-leases.ts'
 import * as metadata from '@hopbine/common/protocol/metadata.ts'
-import type { Method } from '@hopbine/common/protocol/method.ts'
+import type { Method, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import type { HelloResponse } from '@hopbine/common/protocol/session.ts'
 import { PUSH } from '@hopbine/common/protocol/session.ts'
 import type { RequestOptions, RpcCaller, RpcClient } from '@hopbine/common/rpc/client.ts'
 import type { Connection } from '@hopbine/common/rpc/connection.ts'
 import type { Speaker } from '@hopbine/common/rpc/principal-handles.ts'
 import type { Reader } from '@hopbine/common/wire/reader.ts'
+import { ClusterClock } from './cluster-clock.ts'
 import { Detour } from './detour.ts'
 import { footprintOf } from './footprint.ts'
 import { Forwarder } from './forwarder.ts'
@@ -67,6 +69,7 @@ export type MountClient = Pick<
 
 export class LeasedNamespace implements MountClient {
   readonly counters = new LeaseCounters()
+  readonly wall = new ClusterClock()
   readonly #options: LeasedNamespaceOptions
   readonly #rpc: RpcClient
   readonly #self: LocalCaller
@@ -221,7 +224,8 @@ export class LeasedNamespace implements MountClient {
     }
     const inode = term.tenure.overlay.inodes.get(id)
     if (detour.kind === 'content') return inode !== undefined && term.readAhead.fetch(inode)
-    if (inode !== undefined) await term.keeper.upgrade(inode)
+    if (inode === undefined) return true
+    await (detour.kind === 'block' ? term.keeper.reserveBlock(inode, options) : term.keeper.upgrade(inode))
     return true
   }
 
@@ -302,6 +306,7 @@ export class LeasedNamespace implements MountClient {
       self: this.#self,
       counters: this.counters,
       clock: this.#clock,
+      wall: this.wall,
       isOpenForWriting,
     })
     const keeper = new LeaseKeeper({ tenure, rpc: this.#rpc, counters: this.counters, idleMs })
@@ -312,12 +317,15 @@ export class LeasedNamespace implements MountClient {
   }
 
   /** Each connection is told whose recalls it takes, before anything is asked on it. */
-  async #attach(ask: (request: { queueId: string }) => Promise<unknown>): Promise<void> {
+  async #attach(
+    ask: (request: { queueId: string }) => Promise<ResponseOf<typeof attachQueue>>,
+  ): Promise<void> {
     const sentMs = this.#clock.nowMs
     const tenure = this.#term?.tenure
     if (tenure === undefined) return
     try {
-      await ask({ queueId: tenure.queueId })
+      const { wallMs } = await ask({ queueId: tenure.queueId })
+      if (wallMs !== undefined) this.wall.heard(wallMs, this.#clock.nowMs - sentMs)
       tenure.renewed(sentMs)
     } catch (error) {
       if (!isFsError(error, 'LEASE_LOST') && !isFsError(error, 'NOT_FOUND')) throw error

@@ -1,10 +1,12 @@
 /**
- * Opening, writing and closing small files: their content travels whole in the queue. A file that grows
- * beyond a small one is opened at the namenode, and written there.
+ * Opening, writing and closing files. The content of a small one travels whole in the queue; so do the
+ * extents of a new one that is written in order into one block. Any other is opened at the namenode.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { INLINE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
-import { writeInline } from '@hopbine/common/protocol/directory-leases.ts'
+import { appendExtent, writeInline } from '@hopbine/common/protocol/directory-leases.ts'
+import type { commitExtents, punch } from '@hopbine/common/protocol/metadata.ts'
 import {
   type abandon,
   type addBlock,
@@ -15,10 +17,10 @@ import {
   type truncate,
 } from '@hopbine/common/protocol/metadata.ts'
 import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
-import { type FileStatus, FLAG, KIND } from '@hopbine/common/protocol/types.ts'
+import { type Extent, type FileStatus, FLAG, KIND } from '@hopbine/common/protocol/types.ts'
 import { READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { Detour } from './detour.ts'
-import { setChanged } from './local-names.ts'
+import { setModified } from './local-names.ts'
 import {
   hindranceOf,
   inodeOf,
@@ -80,6 +82,7 @@ export function localAppend(
   const isSmall = size <= INLINE_BYTES_MAX && (size === 0 || (flags & FLAG.inline) !== 0)
   if (!isSmall) return Detour.forward
   inode.isOpenHere = true
+  inode.firstBlock = undefined
   inode.status.flags |= FLAG.open
   inode.status.generation += 1
   return { status: named(inode.status, '') }
@@ -108,8 +111,10 @@ export function localComplete(
 ): StatusAnswer | Detour {
   const inode = openHere(state, inodeId)
   if (inode instanceof Detour) return inode
-  if (extents.length > 0) return Detour.upgrade(inodeId)
-  if (inline !== undefined) {
+  if (extents.length > 0) {
+    const detour = extend(state, inode, extents, size)
+    if (detour !== undefined) return detour
+  } else if (inline !== undefined) {
     if (inline.length > INLINE_BYTES_MAX) return Detour.upgrade(inodeId)
     // The caller's memory may be used again.
     const detour = setContent(state, inode, Buffer.from(inline))
@@ -138,13 +143,67 @@ export function localAbandon(
   return {}
 }
 
-/** Blocks are the namenode's: it must know that the file is open. */
 export function localAddBlock(
   state: LocalState,
-  { inodeId }: Pick<RequestOf<typeof addBlock>, 'inodeId'>,
-): Detour {
+  { inodeId }: RequestOf<typeof addBlock>,
+): ResponseOf<typeof addBlock> | Detour {
+  const inode = openHere(state, inodeId)
+  if (inode instanceof Detour) return inode
+  const block = inode.firstBlock
+  if (block === 'none') return Detour.block(inodeId)
+  if (typeof block !== 'object') return Detour.upgrade(inodeId)
+  inode.firstBlock = block.blockId
+  return { block }
+}
+
+export function localCommitExtents(
+  state: LocalState,
+  { inodeId, extents, size }: RequestOf<typeof commitExtents>,
+): StatusAnswer | Detour {
+  const inode = openHere(state, inodeId)
+  if (inode instanceof Detour) return inode
+  return extend(state, inode, extents, size) ?? { status: named(inode.status, '') }
+}
+
+export function localPunch(state: LocalState, { inodeId }: RequestOf<typeof punch>): Detour {
   const inode = openHere(state, inodeId)
   return inode instanceof Detour ? inode : Detour.upgrade(inodeId)
+}
+
+/**
+ * Queues bytes that go on where the file and its first block end. Such a file has no waste, so no rewrite
+ * takes the block away while the namenode believes it closed.
+ */
+function extend(
+  state: LocalState,
+  inode: LocalInode,
+  extents: readonly Extent[],
+  size: number,
+): Detour | undefined {
+  const { status, places } = inode
+  const [extent] = extents
+  const isInOrder =
+    extent !== undefined &&
+    extents.length === 1 &&
+    extent.blockId === inode.firstBlock &&
+    extent.offset === status.size &&
+    extent.blockOffset === status.size &&
+    extent.offset + extent.length === size
+  if (!isInOrder || status.flags & FLAG.inline || status.nlink !== 1 || places[0] === undefined)
+    return Detour.upgrade(inode.id)
+  const charge = chargeOf(places[0].quotaRoot, 0, extent.length * status.replication)
+  const detour = state.roomFor(charge)
+  if (detour !== undefined) return detour.kind === 'forward' ? Detour.upgrade(inode.id) : detour
+  const time = state.time()
+  const request = { inodeId: inode.id, extent }
+  queueStep(state, { method: appendExtent, request, caller: state.self, time, about: [inode], charge })
+  // A removal must reach the namenode now, which frees the block.
+  inode.own = undefined
+  inode.draft = undefined
+  inode.content = undefined
+  status.size = size
+  setModified(status, time)
+  return undefined
 }
 
 function openHere(state: LocalState, inodeId: number, purpose: Purpose = 'change'): LocalInode | Detour {
@@ -188,9 +247,7 @@ function setContent(state: LocalState, inode: LocalInode, content: Uint8Array): 
   status.size = content.length
   if (content.length > 0) status.flags |= FLAG.inline
   else status.flags &= ~FLAG.inline
-  status.mtime = time.seconds
-  status.mtimeNs = time.nanos
-  setChanged(status, time)
+  setModified(status, time)
   return undefined
 }
 
@@ -231,11 +288,7 @@ function queueContent(
   state.queue.amend(step, create, { ...request, inline: content }, time, charge)
   status.atime = time.seconds
   status.atimeNs = time.nanos
-  for (const { status: parent } of places) {
-    parent.mtime = time.seconds
-    parent.mtimeNs = time.nanos
-    setChanged(parent, time)
-  }
+  for (const { status: parent } of places) setModified(parent, time)
   return undefined
 }
 

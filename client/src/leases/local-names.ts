@@ -105,6 +105,7 @@ export function localCreate(
   made.content = inline
   if (request.inline === undefined) {
     made.isOpenHere = true
+    made.firstBlock = 'none'
     made.status.flags |= FLAG.open
   }
   return { status: named(made.status, place.name) }
@@ -279,6 +280,10 @@ export function countEntry(
   const { status } = directory
   status.children += count
   if (inode.isDirectory) status.nlink += count
+  setModified(status, time)
+}
+
+export function setModified(status: FileStatus, time: StepTime): void {
   status.mtime = time.seconds
   status.mtimeNs = time.nanos
   setChanged(status, time)
@@ -336,9 +341,9 @@ function make<Req>(
   const inode = new LocalInode(newStatus(id, place.directory.status, caller, kind, time))
   inode.isBornHere = true
   inode.isPlain = true
-  const step = { method, request, caller, time, inodeId: id, about: [inode, place.directory.inode], charge }
+  const about = [inode, place.directory.inode]
   const isOfOpenFile = kind.isOpened === true && state.isOpenForWriting !== undefined
-  inode.own = [queueStep(state, { ...step, isOfOpenFile })]
+  inode.own = [queueStep(state, { method, request, caller, time, inodeId: id, about, charge, isOfOpenFile })]
   state.overlay.inodes.set(id, inode)
   addName(state, place, inode, time)
   return inode

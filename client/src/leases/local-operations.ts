@@ -1,4 +1,5 @@
 /** Which calls a mount answers by itself where it can. */
+
 import type { FsError } from '@hopbine/common/base/errors.ts'
 import * as metadata from '@hopbine/common/protocol/metadata.ts'
 import type { Detour } from './detour.ts'
@@ -7,8 +8,10 @@ import {
   localAbandon,
   localAddBlock,
   localAppend,
+  localCommitExtents,
   localComplete,
   localOpen,
+  localPunch,
   localTruncate,
 } from './local-content.ts'
 import { localCreate, localLink, localMkdir, localMknod, localRemove, localSymlink } from './local-names.ts'
@@ -54,6 +57,6 @@ export const LOCAL: ReadonlyMap<number, Local> = new Map<number, Local>([
   [metadata.complete.id, localComplete],
   [metadata.abandon.id, localAbandon],
   [metadata.addBlock.id, localAddBlock],
-  [metadata.commitExtents.id, localAddBlock],
-  [metadata.punch.id, localAddBlock],
+  [metadata.commitExtents.id, localCommitExtents],
+  [metadata.punch.id, localPunch],
 ])

@@ -2,10 +2,11 @@
  * What this mount knows better than the namenode, or as well: the leased directories with everything in
  * them. It holds state and its invariants; what an operation means is elsewhere.
  */
+
 import { assert } from '@hopbine/common/base/assert.ts'
 import type { create } from '@hopbine/common/protocol/metadata.ts'
 import type { RequestOf } from '@hopbine/common/protocol/method.ts'
-import { type FileStatus, FLAG, KIND } from '@hopbine/common/protocol/types.ts'
+import { type FileStatus, FLAG, KIND, type LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import type { QueuedStep } from './operation-queue.ts'
 
 /** An operation that carries the whole content of a file. */
@@ -42,6 +43,11 @@ export class LocalInode {
   isPlain = false
   /** Open for writing in this mount, which the namenode need not know. */
   isOpenHere = false
+  /**
+   * Of a file that is open here since it was made: 'none' yet; reserved, until its writer takes it; then its
+   * id. Undefined: the file gets blocks only while it is open at the namenode.
+   */
+  firstBlock: 'none' | LocatedBlock | number | undefined
   /** Local calls wait for it: its write lease is being taken at the namenode. */
   busy: Promise<void> | undefined
   /** An unleased directory that this mount changed at the namenode: its times and counts are not known. */

@@ -2,12 +2,14 @@
  * One queue from its opening to its end: what it holds, what waits to be sent, and where both are written
  * down. It decides nothing about leases.
  */
+
 import { randomBytes } from 'node:crypto'
 import type { FsError } from '@hopbine/common/base/errors.ts'
 import type { LeaseClock } from '@hopbine/common/base/lease-clock.ts'
 import { closeQueue, LEASE_TERM_MS, openQueue } from '@hopbine/common/protocol/directory-leases.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import { BatchSender } from './batch-sender.ts'
+import type { ClusterClock } from './cluster-clock.ts'
 import { Detour } from './detour.ts'
 import { IdPool } from './id-pool.ts'
 import { Journal } from './journal.ts'
@@ -41,6 +43,7 @@ export interface TenureParts {
   readonly self: LocalCaller
   readonly counters: LeaseCounters
   readonly clock: LeaseClock
+  readonly wall: ClusterClock
   readonly isOpenForWriting: LocalState['isOpenForWriting']
 }
 
@@ -120,9 +123,9 @@ export class Tenure implements LocalState {
     this.#renewedMs = Math.max(this.#renewedMs, sentMs)
   }
 
-  /** The wall clock, but never twice the same, and back only when it was set back by much. */
+  /** The cluster's time, but never twice the same, and back only when it was set back by much. */
   time(): StepTime {
-    const ms = Date.now()
+    const ms = this.#parts.wall.nowMs
     const seconds = Math.floor(ms / 1000)
     const nanos = (ms % 1000) * 1_000_000
     const { seconds: lastSeconds, nanos: lastNanos } = this.#last

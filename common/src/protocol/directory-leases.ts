@@ -3,6 +3,7 @@
  * operations in later, in batches. What holds leases is a queue: a total order of operations numbered from 1,
  * each applied once, whichever session sends it.
  */
+
 import {
   bytes,
   flag,
@@ -17,7 +18,7 @@ import {
   type ValueOf,
 } from '../wire/codec.ts'
 import { type Method, method } from './method.ts'
-import { failure, fileStatus } from './types.ts'
+import { extent, failure, fileStatus, locatedBlock } from './types.ts'
 
 /** A queue keeps its leases that long after its last word that was heard, in milliseconds. */
 export const LEASE_TERM_MS = 30_000
@@ -78,8 +79,8 @@ export const acquireDirectory = method(
  * queue; an inode with several names shows in several directories, and all of these must be.
  *
  * Allowed: mkdir (the directory is leased from birth), create (without parents), symlink, mknod, link,
- * rename, remove (no tree), chmod, chown, utimes, writeInline, releaseDirectory. Each of the first five takes
- * an id.
+ * rename, remove (no tree), chmod, chown, utimes, writeInline, appendExtent, releaseDirectory. Each of the
+ * first five takes an id.
  */
 export const queuedOperation = record({
   method: u16,
@@ -142,7 +143,8 @@ export const closeQueue = method(53, 'closeQueue', 'write', 1, record({ queueId:
 
 /**
  * Says that the queue lives and that this connection speaks for it: recalls come here. LEASE_LOST when it was
- * revoked, NOT_FOUND when it is not known. Answers the last operation applied.
+ * revoked, NOT_FOUND when it is not known. Answers the last operation applied, and the time in
+ * milliseconds since 1970.
  */
 export const attachQueue = method(
   54,
@@ -150,7 +152,7 @@ export const attachQueue = method(
   'session',
   1,
   record({ queueId: text }),
-  record({ applied: int }),
+  record({ applied: int, wallMs: optional(int) }),
 )
 
 /** Gives one directory back, in the order of the queue; fine if it went before. Only inside a batch. */
@@ -166,6 +168,29 @@ export const writeInline = method(
   'write',
   1,
   record({ inodeId: int, inline: bytes }),
+  record({ status: fileStatus }),
+)
+
+/**
+ * A block for a new file that may still be in a queue. It becomes the file's with the first extent that names
+ * it, and is given up if the file is closed at the namenode without one, or after 30 days. Superusers only.
+ */
+export const reserveFirstBlock = method(
+  300,
+  'reserveFirstBlock',
+  'write',
+  4,
+  record({ inodeId: int, replication: u16 }),
+  record({ block: locatedBlock }),
+)
+
+/** Adds an extent at the end of a file that no session has open for writing. Only inside a batch. */
+export const appendExtent = method(
+  301,
+  'appendExtent',
+  'write',
+  4,
+  record({ inodeId: int, extent }),
   record({ status: fileStatus }),
 )
 
@@ -197,5 +222,7 @@ export const DIRECTORY_LEASE_METHODS: readonly Method<unknown, unknown>[] = [
   attachQueue,
   releaseDirectory,
   writeInline,
+  reserveFirstBlock,
+  appendExtent,
   readSmallFiles,
 ]

@@ -15,13 +15,23 @@ const OVERLAP_PAGE = 256
 /** Blocks looked up in one query while they are let go. */
 const UNUSED_PAGE = 1024
 
-/** Throws unless each extent is well formed and lies in a block of this file. Nothing is written. */
-export function checkExtents(tx: Tx, row: EntryRow, extents: readonly Extent[], size: number): void {
+/**
+ * Throws unless each extent is well formed and lies in a block of this file, or in one reserved for it.
+ * Answers the latter. Nothing is written.
+ */
+export function checkExtents(
+  tx: Tx,
+  context: CommandContext,
+  row: EntryRow,
+  extents: readonly Extent[],
+  size: number,
+): number[] {
   if (size < 0 || size > FILE_BYTES_MAX) throw new FsError('INVALID_ARGUMENT', `size ${size} is out of range`)
   if (extents.length > EXTENTS_PER_COMMIT_MAX) {
     throw new FsError('INVALID_ARGUMENT', `one commit has at most ${EXTENTS_PER_COMMIT_MAX} extents`)
   }
   const own = new Set<number>()
+  const reserved: number[] = []
   for (const { offset, length, blockId, blockOffset } of extents) {
     if (offset < 0 || length <= 0 || blockOffset < 0 || offset + length > size) {
       throw new FsError(
@@ -33,10 +43,14 @@ export function checkExtents(tx: Tx, row: EntryRow, extents: readonly Extent[], 
       throw new FsError('INVALID_ARGUMENT', `a block has at most ${BLOCK_BYTES_MAX} bytes`)
     }
     if (!own.has(blockId) && tx.blocks.get(blockId)?.inodeId !== row.id) {
-      throw new FsError('INVALID_ARGUMENT', `block ${blockId} does not belong to inode ${row.id}`)
+      if (!tx.tombstones.reservedFor(row.id, context.seconds).includes(blockId)) {
+        throw new FsError('INVALID_ARGUMENT', `block ${blockId} does not belong to inode ${row.id}`)
+      }
+      reserved.push(blockId)
     }
     own.add(blockId)
   }
+  return reserved
 }
 
 /** Lays extents over what the file has, in the order given. */

@@ -4,11 +4,13 @@
  */
 
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { KIND } from '@hopbine/common/protocol/types.ts'
 import { WRITE } from '@hopbine/common/rules/permission.ts'
 import { ENTRY_FLAG } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { releaseUnusedBlocks } from './content.ts'
+import { giveUpBlock } from './reserved-blocks.ts'
 import { Tenant } from './tenant.ts'
 
 /**
@@ -37,6 +39,18 @@ export function requireHolder(tx: Tx, context: CommandContext, inodeId: number):
   return row
 }
 
+/** The row of a file that no session has open for writing. */
+export function requireClosedFile(tx: Tx, inodeId: number): EntryRow {
+  const row = tx.entries.findId(inodeId)
+  if (row === undefined) throw new FsError('STALE', `inode ${inodeId} is gone`)
+  if (row.kind !== KIND.file) throw new FsError('INVALID_ARGUMENT', `inode ${inodeId} is not a file`)
+  if (row.flags & ENTRY_FLAG.open) {
+    const holder = tx.sessions.holderOf(inodeId)
+    throw new FsError('LEASE_CONFLICT', `${row.name} is open for writing by client ${holder}`, { holder })
+  }
+  return row
+}
+
 /** Gives the caller's session the lease of a file. `fresh` says that the file cannot have blocks yet. */
 export function beginLease(tx: Tx, context: CommandContext, row: EntryRow, fresh: boolean): void {
   tx.sessions.grant(context.clientId, row.id, !fresh)
@@ -55,7 +69,11 @@ export function dropLease(tx: Tx, inodeId: number): void {
  */
 export function endLease(tx: Tx, context: CommandContext, row: EntryRow): void {
   if ((row.flags & ENTRY_FLAG.open) === 0) return
-  if (tx.sessions.mayHaveBlocks(row.id)) releaseUnusedBlocks(tx, context, row.id)
+  if (tx.sessions.mayHaveBlocks(row.id)) {
+    releaseUnusedBlocks(tx, context, row.id)
+    for (const blockId of tx.tombstones.reservedFor(row.id, context.seconds))
+      giveUpBlock(tx, context, blockId)
+  }
   dropLease(tx, row.id)
   row.flags &= ~(ENTRY_FLAG.open | ENTRY_FLAG.unborn)
 }

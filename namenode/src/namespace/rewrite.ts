@@ -3,6 +3,7 @@
  * blocks whose bytes are mostly dead. A rewrite moves the live bytes of a range into a new block, if nothing
  * happened to the range meanwhile; size and times stay.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { RECLAIM_INODE } from '@hopbine/common/base/ids.ts'
 import { BLOCK_BYTES_MAX, REWRITE_EXTENTS_MAX } from '@hopbine/common/base/limits.ts'
@@ -13,6 +14,7 @@ import { ENTRY_FLAG } from '../store/schema.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { layExtents, releaseUnusedBlocks } from './content.ts'
+import { takeReservedBlock } from './reserved-blocks.ts'
 
 /** A file may have one extent for so many bytes, and some more. */
 const BYTES_PER_EXTENT = 64 * 1024
@@ -78,24 +80,6 @@ function ownsBlock(tx: Tx, context: CommandContext, inodeId: number, blockId: nu
   if (block !== undefined) return block.inodeId === inodeId
   const reserved = tx.tombstones.get(blockId)
   if (reserved === undefined || reserved.since <= context.seconds) return false
-  tx.tombstones.delete(blockId)
-  tx.blocks.insert(blockId, inodeId)
+  takeReservedBlock(tx, blockId, inodeId)
   return true
-}
-
-/**
- * A block for a rewrite is a tombstone that begins in the future: no datanode may drop it before, and it goes
- * by itself if the rewrite never ends.
- */
-export function reserveBlock(tx: Tx, blockId: number, untilSeconds: number): void {
-  tx.tombstones.insert(blockId, untilSeconds)
-  tx.meta.used(blockId)
-}
-
-/** The reserved block is not needed any more. */
-export function giveUpBlock(tx: Tx, context: CommandContext, blockId: number): void {
-  const reserved = tx.tombstones.get(blockId)
-  if (reserved === undefined || reserved.since <= context.seconds) return
-  tx.tombstones.delete(blockId)
-  tx.tombstones.insert(blockId, context.seconds)
 }

@@ -1,9 +1,11 @@
 /** beginRewrite: a datanode asks for a block to gather the live bytes of a closed file in. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { beginRewrite as method } from '@hopbine/common/protocol/cluster.ts'
 import { locatedBlock } from '@hopbine/common/protocol/types.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
-import { isRewritable, reserveBlock } from '../namespace/rewrite.ts'
+import { reserveBlock } from '../namespace/reserved-blocks.ts'
+import { isRewritable } from '../namespace/rewrite.ts'
 import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { Tx } from '../store/tx.ts'
 import { write } from './operation.ts'

@@ -1,8 +1,10 @@
 /** finishRewrite: a range of a closed file lies in a new block from now on, if it is still what was read. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { FILE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { finishRewrite as method } from '@hopbine/common/protocol/cluster.ts'
-import { giveUpBlock, isRewritable, moveRange } from '../namespace/rewrite.ts'
+import { giveUpBlock } from '../namespace/reserved-blocks.ts'
+import { isRewritable, moveRange } from '../namespace/rewrite.ts'
 import { plainWrite } from './operation.ts'
 
 export const finishRewrite = plainWrite(

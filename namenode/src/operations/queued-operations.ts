@@ -2,6 +2,7 @@
  * Operations inside a batch of a queue: which there are, how they are prepared and written into the log, and
  * which directories each of them needs to be leased.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { QueuedOperation } from '@hopbine/common/protocol/directory-leases.ts'
 import { IF_EXISTS } from '@hopbine/common/protocol/metadata.ts'
@@ -19,6 +20,7 @@ import {
 } from '../namespace/directory-leases.ts'
 import type { Failure, LeaseQueue } from '../store/tables/directory-lease-table.ts'
 import type { Tx } from '../store/tx.ts'
+import { appendExtent } from './append-extent.ts'
 import { chmod } from './chmod.ts'
 import { chown } from './chown.ts'
 import { create } from './create.ts'
@@ -78,6 +80,13 @@ function requireTaken(tx: Tx, queue: LeaseQueue, path: string): void {
   requireAttributesHeld(tx, queue, requireInodePath(path))
 }
 
+function requireContent(tx: Tx, queue: LeaseQueue, { inodeId }: Paths): void {
+  const row = tx.entries.findId(inodeId)
+  if (row === undefined) throw new FsError('STALE', `inode ${inodeId} is gone`)
+  requireHeld(tx, queue, row.parentId)
+  requireNamesHeld(tx, queue, row)
+}
+
 const requirePath: Row['requireLeases'] = (tx, queue, { path }) => requireName(tx, queue, path)
 const requireAttributes: Row['requireLeases'] = (tx, queue, { path }) =>
   requireAttributesHeld(tx, queue, requireInodePath(path))
@@ -122,16 +131,8 @@ const ROWS: readonly Row[] = [
   { operation: chmod, makes: false, requireLeases: requireAttributes },
   { operation: chown, makes: false, requireLeases: requireAttributes },
   { operation: utimes, makes: false, requireLeases: requireAttributes },
-  {
-    operation: writeInline,
-    makes: false,
-    requireLeases(tx, queue, { inodeId }) {
-      const row = tx.entries.findId(inodeId)
-      if (row === undefined) throw new FsError('STALE', `inode ${inodeId} is gone`)
-      requireHeld(tx, queue, row.parentId)
-      requireNamesHeld(tx, queue, row)
-    },
-  },
+  { operation: writeInline, makes: false, requireLeases: requireContent },
+  { operation: appendExtent, makes: false, requireLeases: requireContent },
   {
     operation: releaseDirectory,
     makes: false,

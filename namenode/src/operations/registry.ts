@@ -47,6 +47,7 @@ import { releaseOrphans } from './release-orphans.ts'
 import { remove } from './remove.ts'
 import { removeXattr } from './remove-xattr.ts'
 import { rename } from './rename.ts'
+import { reserveFirstBlock } from './reserve-first-block.ts'
 import { revokeQueue } from './revoke-queue.ts'
 import { setAcl } from './set-acl.ts'
 import { setQuota } from './set-quota.ts'
@@ -102,6 +103,7 @@ const WRITES: readonly WriteOperation[] = [
   create,
   append,
   addBlock,
+  reserveFirstBlock,
   commitExtents,
   complete,
   abandon,

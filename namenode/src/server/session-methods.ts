@@ -52,9 +52,11 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
       parts.writers.spoke(connection.clientId)
       return {}
     }),
-    row(attachQueue, true, ({ queueId }, connection) => ({
-      applied: parts.leases.attach(queueId, connection),
-    })),
+    row(attachQueue, true, ({ queueId }, connection) => {
+      const { seconds, nanos } = parts.host.clock.wall()
+      const wallMs = seconds * 1000 + Math.floor(nanos / 1e6)
+      return { applied: parts.leases.attach(queueId, connection), wallMs }
+    }),
     row(changes, true, request => readChanges(parts, request)),
     row(declareCaching, false, ({ caching }, connection, { principal }) => {
       const answer = { cacheMs: CACHE_MS }

@@ -88,6 +88,11 @@ function addWhatCameLater(db: Db): void {
     ) STRICT, WITHOUT ROWID;
     ${ROSTER_SCHEMA}
     CREATE TABLE IF NOT EXISTS leader_note (note TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS reserved_block (
+      block_id INTEGER PRIMARY KEY REFERENCES tombstone (block_id) ON DELETE CASCADE,
+      inode_id INTEGER NOT NULL -- of a file that need not be here yet
+    ) STRICT;
+    CREATE INDEX IF NOT EXISTS reserved_block_by_inode ON reserved_block (inode_id);
     CREATE INDEX IF NOT EXISTS entry_link ON entry (target) WHERE kind = ${LINK_KIND};
     INSERT OR IGNORE INTO entry
       SELECT 0, 'orphan', ${ORPHAN_INODE}, kind, mode, owner_id, group_id, size, atime, atime_ns,

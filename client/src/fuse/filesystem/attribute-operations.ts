@@ -9,7 +9,6 @@ import { SETATTR } from '../protocol/constants.ts'
 import { encodeAttributes, encodeRoom } from '../protocol/encode.ts'
 import type { KernelTime, RequestHeader, RequestOf } from '../protocol/request.ts'
 import type { Reply } from '../session/session.ts'
-import { now } from './attributes.ts'
 import type { Stamp } from './kernel-cache.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
@@ -126,7 +125,7 @@ function setMode(setting: Setting): void | Promise<void> {
 
 function setTimes(setting: Setting): void | Promise<void> {
   const { context, request, caller, path, file } = setting
-  const times = timesOf(request.body.valid, request.body)
+  const times = timesOf(context, request.body.valid, request.body)
   if (times === undefined) return
   context.parts.accessTimes.forget(context.parts.nodes.inodeOf(request.header.nodeId))
   // What is written and not saved yet would move the time again when it is.
@@ -198,11 +197,12 @@ async function resize(
 }
 
 function timesOf(
+  context: MountContext,
   valid: number,
   body: { readonly atime: KernelTime; readonly mtime: KernelTime },
 ): { atime?: KernelTime; mtime?: KernelTime } | undefined {
   const pick = (given: number, isNow: number, time: KernelTime): KernelTime | undefined => {
-    if (valid & isNow) return now()
+    if (valid & isNow) return context.now()
     return valid & given ? time : undefined
   }
   const atime = pick(SETATTR.atime, SETATTR.atimeNow, body.atime)

@@ -104,8 +104,7 @@ export function deviceText(device: number): string {
 }
 
 /** The clock now, in the kernel's form. */
-export function now(): KernelTime {
-  const ms = Date.now()
+export function now(ms = Date.now()): KernelTime {
   const fraction = performance.timeOrigin + performance.now()
   const nanos = Math.floor((fraction - Math.floor(fraction)) * 1e6) % 1e6
   return { seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 + nanos }

@@ -6,7 +6,6 @@ import { encodeDataHeader, encodeSize } from '../protocol/encode.ts'
 import type { RequestOf } from '../protocol/request.ts'
 import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
-import { now } from './attributes.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
 import { after, done, reply } from './reply.ts'
@@ -101,5 +100,5 @@ async function commit(context: MountContext, file: OpenFile): Promise<void> {
 /** The access time moves. */
 export function noteRead(context: MountContext, file: OpenFile): void {
   file.isAccessDue = false
-  context.parts.accessTimes.note(file.inodeId, now())
+  context.parts.accessTimes.note(file.inodeId, context.now())
 }

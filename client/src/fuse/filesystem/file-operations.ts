@@ -12,7 +12,6 @@ import type { RequestHeader, RequestOf } from '../protocol/request.ts'
 import { PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
-import { now } from './attributes.ts'
 import { noteRead, O_DSYNC } from './content-operations.ts'
 import type { FileHandleRow } from './handle-table.ts'
 import type { Stamp } from './kernel-cache.ts'
@@ -253,12 +252,12 @@ export function takeHandle(
   if (file === undefined) {
     const content = { version: versionOf(status), size: status.size }
     const pages = new KernelPages(context.pageNotifier, status.id, content, nodes.node(status.id).pages)
-    file = new OpenFile(session, cache, status, pages)
+    file = new OpenFile(session, cache, status, pages, context.now)
     nodes.setOpen(status.id, file)
   }
   const isWritable = (flags & O_ACCESS_MODE) !== O_RDONLY
   file.addHandle(isWritable)
-  file.isAccessDue ||= context.parts.accessTimes.isDue(status, now())
+  file.isAccessDue ||= context.parts.accessTimes.isDue(status, context.now())
   const isMappable = (flags & O_ACCESS_MODE) === O_RDWR
   const { opens } = context.parts.locks.session
   const isShared = isMappable ? (isNew ? opens.openNew(status.id) : opens.open(status.id)) : undefined

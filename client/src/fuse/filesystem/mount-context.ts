@@ -1,4 +1,5 @@
 /** What the operations of one mount share. It wires and counts; the operations decide. */
+
 import type { Logger } from '@hopbine/common/base/log.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
@@ -7,11 +8,11 @@ import type { Session } from '../../fs/session.ts'
 import type { LeasedNamespace, MountClient } from '../../leases/leased-namespace.ts'
 import { ROOT_NODE } from '../protocol/constants.ts'
 import { type Attributes, type Entry, encodeInvalidateInode } from '../protocol/encode.ts'
-import type { RequestHeader } from '../protocol/request.ts'
+import type { KernelTime, RequestHeader } from '../protocol/request.ts'
 import type { Counters } from '../session/counters.ts'
 import type { Device } from '../session/device.ts'
 import type { AccessTimes } from './access-times.ts'
-import { attributesOf } from './attributes.ts'
+import { attributesOf, now } from './attributes.ts'
 import type { HandleTable } from './handle-table.ts'
 import { hashOfPlace } from './hashes.ts'
 import type { Identity } from './identity.ts'
@@ -57,6 +58,8 @@ export class MountContext {
   /** The same: for telling the kernel what it did not ask. */
   device: Pick<Device, 'write' | 'writeInPool'> | undefined
   readonly pageNotifier = new PageNotifier(async message => this.device?.writeInPool(message))
+  /** By the namenode's clock, where the heartbeats of leases tell it. */
+  readonly now = (): KernelTime => now(this.parts.leases?.wall.nowMs)
 
   constructor(parts: MountParts) {
     this.parts = parts

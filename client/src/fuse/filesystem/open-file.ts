@@ -15,7 +15,7 @@ import { readInto } from '../../fs/read-range.ts'
 import { Serial } from '../../fs/serial.ts'
 import type { Session } from '../../fs/session.ts'
 import type { KernelTime } from '../protocol/request.ts'
-import { now, type Overlay } from './attributes.ts'
+import type { Overlay } from './attributes.ts'
 import type { KernelCache, Stamp } from './kernel-cache.ts'
 import type { Content, KernelPages } from './kernel-pages.ts'
 import { versionOf } from './page-versions.ts'
@@ -34,6 +34,7 @@ export class OpenFile {
   isAccessDue = false
   readonly #session: Session
   readonly #cache: KernelCache
+  readonly #now: () => KernelTime
   /** Opens and closes of the writer, one after the other. */
   readonly #turns = new Serial()
   #handles = 0
@@ -52,7 +53,14 @@ export class OpenFile {
   /** Set when the last name is gone: the namenode keeps the inode until it is released. */
   #endOrphan: (() => void) | undefined
 
-  constructor(session: Session, cache: KernelCache, status: WireStatus, pages: KernelPages) {
+  constructor(
+    session: Session,
+    cache: KernelCache,
+    status: WireStatus,
+    pages: KernelPages,
+    now: () => KernelTime,
+  ) {
+    this.#now = now
     this.pages = pages
     this.#session = session
     this.#cache = cache
@@ -191,7 +199,7 @@ export class OpenFile {
   }
 
   #wrote(writer: RandomWriter): void {
-    this.#changed = now()
+    this.#changed = this.#now()
     this.#dropMap()
     this.pages.noteSize(writer.size, this.pages.areOf(versionOf(writer.base)))
   }

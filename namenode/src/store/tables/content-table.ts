@@ -244,6 +244,8 @@ export class TombstoneTable {
   readonly #get
   readonly #page
   readonly #confirm
+  readonly #reserve
+  readonly #reserved
   readonly #delete
   readonly #count
 
@@ -256,6 +258,13 @@ export class TombstoneTable {
       `SELECT block_id AS blockId, since, confirmed FROM tombstone
        WHERE block_id > ? AND since <= ? ORDER BY block_id LIMIT +?`,
     )
+    this.#reserve = db.prepare('INSERT INTO reserved_block VALUES (?, ?)')
+    this.#reserved = db
+      .prepare<[number, number], number>(
+        `SELECT block_id FROM reserved_block JOIN tombstone USING (block_id)
+       WHERE inode_id = +? AND since > +? ORDER BY block_id`,
+      )
+      .pluck()
     this.#confirm = db.prepare('UPDATE tombstone SET confirmed = ? WHERE block_id = ?')
     this.#delete = db.prepare('DELETE FROM tombstone WHERE block_id = ?')
     this.#count = db.prepare<[], number>('SELECT count(*) FROM tombstone').pluck()
@@ -272,6 +281,15 @@ export class TombstoneTable {
   /** Tombstones set at or before `since`, in order of block. */
   page(after: number, since: number, max: number): TombstoneRow[] {
     return this.#page.all(after, since, max)
+  }
+
+  /** Until its tombstone begins, that file may take the block. */
+  reserveFor(blockId: number, inodeId: number): void {
+    this.#reserve.run(blockId, inodeId)
+  }
+
+  reservedFor(inodeId: number, nowSeconds: number): number[] {
+    return this.#reserved.all(inodeId, nowSeconds)
   }
 
   confirm(blockId: number, confirmed: string): void {
