@@ -17,3 +17,13 @@ t.test('a lease clock never goes slower than either clock, and never back', t =>
   t.equal(clock.nowMs, 5_060)
   t.end()
 })
+
+t.test('it goes no faster for being looked at between two steps of the wall clock', async t => {
+  let ms = 0
+  const clock = new LeaseClock({ monotonicMs: () => ms, wallMs: () => Math.floor(ms) })
+  const aheadMs = Array.from({ length: 8000 }, (_, look) => {
+    ms = look / 8
+    return clock.nowMs - ms
+  })
+  t.equal(Math.max(...aheadMs), 0)
+})

@@ -1,6 +1,6 @@
 /**
  * A clock for leases that a sleeping machine, a paused process or a clock that was set cannot make longer:
- * between two looks it goes on by the larger of what the monotonic and the wall clock went.
+ * it is the monotonic clock, plus whatever the wall clock gains on that.
  */
 import type { Clock } from './host.ts'
 
@@ -13,16 +13,19 @@ export interface Clocks {
 
 const REAL: Clocks = { monotonicMs: () => performance.now(), wallMs: () => Date.now() }
 
+/** The wall clock goes in whole milliseconds, so it seems to fall behind by so much and to gain it again. */
+const WALL_STEP_MS = 1.5
+
 export class LeaseClock {
   readonly #clocks: Clocks
-  #monotonicMs: number
-  #wallMs: number
-  #nowMs = 0
+  /** The most that the wall clock was ahead of the monotonic one since it was last set back. */
+  #aheadMs: number
+  #offsetMs: number
 
   constructor(clocks: Clocks = REAL) {
     this.#clocks = clocks
-    this.#monotonicMs = clocks.monotonicMs()
-    this.#wallMs = clocks.wallMs()
+    this.#offsetMs = -clocks.monotonicMs()
+    this.#aheadMs = clocks.wallMs() + this.#offsetMs
   }
 
   static of(clock: Clock): LeaseClock {
@@ -33,13 +36,12 @@ export class LeaseClock {
     return new LeaseClock({ monotonicMs: () => clock.monotonicMs(), wallMs })
   }
 
-  /** Milliseconds since the clock was made; never less than have passed. */
+  /** Milliseconds since the clock was made; never less than have passed, but for a step of the wall clock. */
   get nowMs(): number {
     const monotonicMs = this.#clocks.monotonicMs()
-    const wallMs = this.#clocks.wallMs()
-    this.#nowMs += Math.max(monotonicMs - this.#monotonicMs, wallMs - this.#wallMs)
-    this.#monotonicMs = monotonicMs
-    this.#wallMs = wallMs
-    return this.#nowMs
+    const gainedMs = this.#clocks.wallMs() - monotonicMs - this.#aheadMs
+    if (gainedMs > 0) this.#offsetMs += gainedMs
+    if (gainedMs > 0 || gainedMs < -WALL_STEP_MS) this.#aheadMs += gainedMs
+    return monotonicMs + this.#offsetMs
   }
 }
