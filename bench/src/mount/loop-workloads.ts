@@ -1,7 +1,9 @@
 /** Small loops of system calls, by one process or by four at once in directories of their own. */
+
 import { join } from 'node:path'
 import type { StreamAction, Work } from './actor/messages.ts'
 import { act } from './actors.ts'
+import { runProgram } from './program.ts'
 import { SMALL_FILE_BYTES } from './sizes.ts'
 import { type MountWorkload, need, type Place } from './workload.ts'
 
@@ -83,13 +85,16 @@ function writing({ folder, sizes }: Place, name: string, sync: boolean): Work {
 /** Files of its own for each, made before where they must be there. */
 function names(action: 'create' | 'rename' | 'unlink', sentence: string, count: number): MountWorkload {
   const name = `${action}-${count}`
-  const works = (place: Place, what: typeof action): Work[] =>
+  const works = (place: Place, what: typeof action) =>
     Array.from({ length: count }, (_, index) => ({
       action: what,
       folder: join(place.folder, `${name}-${index}`),
       files: Math.ceil(place.sizes.names / count),
     }))
-  const workload = { name, sentence, figure: 'perSecond' } as const
+  // The passthrough holds a descriptor for each inode that the kernel knows, and would run out of them.
+  const cleanUp = (place: Place) =>
+    runProgram(['rm', '-r', ...works(place, action).map(work => work.folder)], '/')
+  const workload = { name, sentence, figure: 'perSecond', cleanUp } as const
   if (action === 'create') return { ...workload, run: place => act(works(place, action)) }
   return {
     ...workload,

@@ -65,6 +65,7 @@ async function measure(
     // Work that was put off until after the answer is paid for, too.
     await untilQuiet(target)
     const servers = (await serverMicros(target)) - before
+    await workload.cleanUp?.(place)
     const figure =
       workload.figure === 'seconds'
         ? { [`seconds.${about}`]: elapsedMs / 1000 }

@@ -24,6 +24,8 @@ export interface MountWorkload {
   /** Makes what an earlier workload leaves, where it did not run. Not measured. */
   prepare?(place: Place): Promise<unknown>
   run(place: Place): Promise<Acted>
+  /** Removes what no later workload needs. Not measured. */
+  cleanUp?(place: Place): Promise<unknown>
 }
 
 /** Makes `name` in the place unless it is there. */
