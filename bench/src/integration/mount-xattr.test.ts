@@ -71,3 +71,17 @@ print(answers, took < 3)
   )
   t.equal(said, "(['ENODATA', 'ENODATA', 'ENODATA'], []) True")
 })
+
+t.test("every way to write ends a file's capabilities", async t => {
+  const said = await python(`
+bind_service = bytes([1, 0, 0, 2, 0, 4] + [0] * 14)
+path = here + '-capable'
+for flags in os.O_WRONLY | os.O_CREAT, os.O_WRONLY | os.O_APPEND, os.O_RDWR:
+    file = os.open(path, flags)
+    os.setxattr(path, 'security.capability', bind_service)
+    os.write(file, b'x')
+    os.close(file)
+    print(get(path, 'security.capability'), end=' ')
+`)
+  t.equal(said, 'ENODATA ENODATA ENODATA')
+})

@@ -296,6 +296,7 @@ async function startSession(
     await mountDevice(device.fd, { directory, source, readOnly, allowOther, suid, devices })
     session.start()
     await session.agreed
+    context.protocolMinor = session.minor
     await setReadAhead(directory, READ_AHEAD_KIB)
     const endWatch = await watchDeath(directory, logger)
     return {

@@ -1,4 +1,5 @@
 /** Operations on the content of open files: reading, writing and saving. */
+
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import { SET_GID, SET_UID } from '@hopbine/common/rules/permission.ts'
 import { WRITE_FLAG } from '../protocol/constants.ts'
@@ -9,6 +10,7 @@ import { withoutPrivileges } from './attribute-operations.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
 import { after, done, reply } from './reply.ts'
+import { dropCapabilities } from './xattr-operations.ts'
 
 const SET_IDS = SET_UID | SET_GID
 /** Bit of open(2)'s flags in Linux's numbers; O_SYNC includes it. */
@@ -51,7 +53,8 @@ function takeWrite(context: MountContext, request: RequestOf<'write'>): Reply | 
   const { header, body } = request
   const { file, isAppending } = context.parts.handles.file(body.handle)
   const isPlain = (body.writeFlags & WRITE_FLAG.killPrivileges) === 0 || (file.mode & SET_IDS) === 0
-  if (!isPlain || !context.writeMemory.hasRoom) return writeInTurn(context, request)
+  if (!isPlain || file.mayHaveCapabilities || !context.writeMemory.hasRoom)
+    return writeInTurn(context, request)
   if (!file.writeNow(body.data, isAppending ? undefined : body.offset)) return writeInTurn(context, request)
   file.isAccessDue = true
   context.writeMemory.note(file)
@@ -66,6 +69,7 @@ async function writeInTurn(context: MountContext, { header, body }: RequestOf<'w
     const { mode, group } = file
     file.mode = (await withoutPrivileges(context, header, { mode, group, kind: KIND.file }))?.mode ?? mode
   }
+  if (file.mayHaveCapabilities) await dropCapabilities(context, file)
   file.isAccessDue = true
   await context.writeMemory.room()
   if (isAppending) await file.append(data)

@@ -1,8 +1,9 @@
 /** Operations on open files: making, opening and closing. */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { access, create, IF_EXISTS, stat } from '@hopbine/common/protocol/metadata.ts'
-import { KIND, type FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
+import { FLAG, KIND, type FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import { EXECUTE, MODE_BITS, READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { FileMap } from '../../fs/file-map.ts'
 import { LeasedFile } from '../../fs/leased-file.ts'
@@ -24,6 +25,7 @@ import { after, done } from './reply.ts'
 /** Bits of open(2)'s flags in Linux's numbers. */
 const O_ACCESS_MODE = 3
 const O_RDONLY = 0
+const O_WRONLY = 1
 const O_RDWR = 2
 const O_EXCL = 0o200
 const O_TRUNC = 0o1000
@@ -31,6 +33,8 @@ const O_APPEND = 0o2000
 const O_DIRECT = 0o40000
 /** The kernel's own: the file is opened to be executed. */
 const FOR_EXECUTION = 0o40
+/** From 7.39 (Linux 6.6) on, a direct write drops the pages that other descriptors have of its range. */
+const DIRECT_WRITES_DROP_PAGES_MINOR = 39
 
 export function openFile(context: MountContext, request: RequestOf<'open'>): Reply | Promise<Reply> {
   const inodeId = context.parts.nodes.inodeOf(request.header.nodeId)
@@ -141,7 +145,7 @@ function createdHere(
   const row = takeHandle(context, status, flags, true)
   row.file.adoptNew(LeasedFile.taken(context.parts.session, status))
   const entry = context.entry(status, header.nodeId, stamp)
-  return createReply(context, header, entry, row, isDirect(flags) ? OPEN_FLAG.directIo : 0)
+  return createReply(context, header, entry, row, isDirectWhenNew(context, flags) ? OPEN_FLAG.directIo : 0)
 }
 
 async function created(
@@ -164,7 +168,9 @@ async function created(
     context.entry(status, header.nodeId, stamp),
     row,
     // Nobody else knows of a file that was just made, but of a name that many use.
-    isDirect(flags) || ((flags & O_EXCL) === 0 && (await isShared(row))) ? OPEN_FLAG.directIo : 0,
+    isDirectWhenNew(context, flags) || ((flags & O_EXCL) === 0 && (await isShared(row)))
+      ? OPEN_FLAG.directIo
+      : 0,
   )
 }
 
@@ -257,6 +263,7 @@ export function takeHandle(
   }
   const isWritable = (flags & O_ACCESS_MODE) !== O_RDONLY
   file.addHandle(isWritable)
+  file.mayHaveCapabilities ||= (status.flags & FLAG.xattrs) !== 0
   file.isAccessDue ||= context.parts.accessTimes.isDue(status, context.now())
   const isMappable = (flags & O_ACCESS_MODE) === O_RDWR
   const { opens } = context.parts.locks.session
@@ -272,6 +279,15 @@ export function takeHandle(
 export function isDirect(flags: number): boolean {
   const isAppending = (flags & O_APPEND) !== 0 && (flags & O_ACCESS_MODE) !== O_RDONLY
   return isAppending || (flags & O_DIRECT) !== 0
+}
+
+/**
+ * So does a new file that is only written. Its pages would go at the next open anyway, and filling them costs
+ * a copy, a question about capabilities, and a second request for each write that begins within a page.
+ */
+function isDirectWhenNew(context: MountContext, flags: number): boolean {
+  const isCoherent = context.protocolMinor >= DIRECT_WRITES_DROP_PAGES_MINOR
+  return isDirect(flags) || (isCoherent && (flags & O_ACCESS_MODE) === O_WRONLY)
 }
 
 /**

@@ -1,7 +1,7 @@
 /** What the operations of one mount share. It wires and counts; the operations decide. */
 
 import type { Logger } from '@hopbine/common/base/log.ts'
-import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
+import { childPath, inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { Session } from '../../fs/session.ts'
@@ -55,6 +55,7 @@ export class MountContext {
   readonly copies = { running: new Set<number>(), serverBytes: 0 }
   /** Set once the session with the kernel stands. */
   counters: Counters | undefined
+  protocolMinor = 0
   /** The same: for telling the kernel what it did not ask. */
   device: Pick<Device, 'write' | 'writeInPool'> | undefined
   readonly pageNotifier = new PageNotifier(async message => this.device?.writeInPool(message))
@@ -91,7 +92,7 @@ export class MountContext {
   }
 
   child(nodeId: number, name: string): string {
-    return `${inodePath(this.parts.nodes.inodeOf(nodeId))}/${name}`
+    return childPath(this.parts.nodes.inodeOf(nodeId), name)
   }
 
   attributes(status: WireStatus): Attributes {

@@ -30,6 +30,7 @@ export class OpenFile {
   /** Permission bits and group as known last, for clearing set-uid bits at the first write. */
   mode: number
   group: string
+  mayHaveCapabilities = false
   /** Whether the next read is to move the access time. */
   isAccessDue = false
   readonly #session: Session

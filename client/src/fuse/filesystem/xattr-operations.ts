@@ -1,4 +1,5 @@
 /** Operations on extended attributes. Each acts as the caller. Two names stand for ACLs. */
+import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { getXattr, listXattrs, removeXattr, setXattr } from '@hopbine/common/protocol/metadata.ts'
 import { FLAG } from '@hopbine/common/protocol/types.ts'
 import { encodeData, encodeError, encodeSize } from '../protocol/encode.ts'
@@ -7,12 +8,14 @@ import { errnoNumber, PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { aclKindOf, aclNames, lacksAcl, readAcl, writeAcl } from './acl-operations.ts'
 import type { MountContext } from './mount-context.ts'
+import type { OpenFile } from './open-file.ts'
 import { after, ask, done, reply } from './reply.ts'
 
 /** setxattr(2)'s flags are the ways of the protocol: create 1, replace 2. */
 const HOW_MASK = 3
 /** Names that there may be; whether the caller may see them the kernel has asked. */
 const SPACES = /^(user|trusted|security)\../
+const CAPABILITIES = 'security.capability'
 const ENODATA = errnoNumber('ENODATA')
 
 export async function setAttribute(
@@ -32,6 +35,8 @@ export async function setAttribute(
   try {
     await context.as(header).call(setXattr, request)
   } finally {
+    const file = context.parts.nodes.openFile(context.parts.nodes.inodeOf(header.nodeId))
+    if (file !== undefined && name === CAPABILITIES) file.mayHaveCapabilities = true
     context.forgetFlags(header.nodeId)
   }
   return done(header)
@@ -101,6 +106,15 @@ export async function removeAttribute(
     context.forgetFlags(header.nodeId)
   }
   return done(header)
+}
+
+/** A write ends a file's capabilities(7). The kernel sees to that only for writes through its pages. */
+export async function dropCapabilities({ parts }: MountContext, file: OpenFile): Promise<void> {
+  const path = inodePath(file.inodeId)
+  if (parts.isOperator && (await parts.rpc.call(listXattrs, { path })).names.includes(CAPABILITIES)) {
+    await parts.rpc.call(removeXattr, { path, name: CAPABILITIES })
+  }
+  file.mayHaveCapabilities = false
 }
 
 function noAttribute(header: RequestHeader): Reply {
