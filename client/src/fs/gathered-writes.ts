@@ -16,12 +16,16 @@ const DIRTY_RANGE_BYTES_MIN = 1024 * 1024
 const DIRTY_RANGE_BYTES_MAX = 8 * 1024 * 1024
 /** Pieces gathered before they go to the block. */
 const DIRTY_COUNT_MAX = 16_384
+/** Memory of a gathering that is kept for readers after it was put, in bytes. */
+const LAST_BYTES_MAX = 128 * 1024
 
 export class GatheredWrites {
   readonly #pool: BufferPool
   #dirty: DirtyRanges
   /** Taken out of `#dirty` and on the way to the block; not changed any more. */
   #flushing: DirtyRanges | undefined
+  /** What was put last: a database begins each transaction by reading the page that it has just synced. */
+  #last: DirtyRanges | undefined
 
   constructor(pool: BufferPool) {
     this.#pool = pool
@@ -30,7 +34,7 @@ export class GatheredWrites {
 
   /** Memory that the bytes held lie in, in bytes. */
   get memoryBytes(): number {
-    return this.#dirty.memoryBytes + (this.#flushing?.memoryBytes ?? 0)
+    return this.#dirty.memoryBytes + (this.#flushing?.memoryBytes ?? 0) + (this.#last?.memoryBytes ?? 0)
   }
 
   get isEmpty(): boolean {
@@ -59,6 +63,13 @@ export class GatheredWrites {
   /** Forgets what lies at or behind `size` and is not on its way. */
   cut(size: number): void {
     this.#dirty.cut(size)
+    this.forgetLast()
+  }
+
+  /** The file has changed in another way than by a write. */
+  forgetLast(): void {
+    this.#last?.letGo()
+    this.#last = undefined
   }
 
   /**
@@ -70,15 +81,18 @@ export class GatheredWrites {
       this.#flushing = this.#dirty
       this.#dirty = new DirtyRanges(this.#pool)
     }
+    this.forgetLast()
     const flushing = this.#flushing
     await put(flushing.pieces())
     this.#flushing = undefined
-    flushing.letGo()
+    if (flushing.memoryBytes <= LAST_BYTES_MAX) this.#last = flushing
+    else flushing.letGo()
   }
 
   /** Fills `target`, which stands for the file from `position` on, if every byte of it is gathered. */
   readNow(target: Buffer, position: number): boolean {
-    if (!this.#dirty.covers(position, target.length)) return false
+    if (this.#last?.covers(position, target.length)) this.#last.readInto(target, position)
+    else if (!this.#dirty.covers(position, target.length)) return false
     this.#dirty.readInto(target, position)
     return true
   }

@@ -50,10 +50,11 @@ export class LeaseRenewer {
   #release(): void {
     this.#open -= 1
     assert(this.#open >= 0, 'a lease was released twice')
-    if (this.#open === 0) this.stop()
   }
 
   async #renew(): Promise<void> {
+    // Not with the last close: a timer for each file of an untar is dear.
+    if (this.#open === 0) return this.stop()
     try {
       await this.#rpc.call(renewLease, {}, { retryMs: this.#periodMs })
       this.lastFailure = undefined

@@ -154,7 +154,7 @@ export class RandomWriter {
   }
 
   #completeNow(small: SmallContent): boolean {
-    const status = this.#lease?.completeNow(small.isDirty ? small.bytes : undefined)
+    const status = this.#lease?.completeNow(small.isDirty ? small.snapshot() : undefined)
     if (status === undefined) return false
     small.isDirty = false
     this.#status = status
@@ -217,6 +217,7 @@ export class RandomWriter {
     await this.#serial.run(async () => {
       await this.#flushAll()
       await this.#commit()
+      this.#gathered.forgetLast()
       await this.#leased().punch(offset, end - offset, {})
       this.#changed()
     })
@@ -312,6 +313,7 @@ export class RandomWriter {
     try {
       await this.#leaseAgain({})
       if (this.#gathered.isFlushing) await this.#flush()
+      this.#gathered.forgetLast()
       await this.#commit()
       await this.#leased().truncate(size, {})
     } catch (error) {
@@ -370,7 +372,7 @@ export class RandomWriter {
   /** A small file goes to the namenode whole, which ends the lease. */
   async #completeSmall(small: SmallContent): Promise<void> {
     await this.#leaseAgain({})
-    const inline = Buffer.from(small.bytes)
+    const inline = small.snapshot()
     small.isDirty = false
     try {
       this.#status = await this.#leased().completeInline(inline, {})

@@ -36,3 +36,13 @@ t.test('content is small up to 64 KiB', async t => {
   t.notOk(small.fits(65_537))
   t.notOk(small.isDirty)
 })
+
+t.test('a snapshot stays what it was', async t => {
+  const content = new SmallContent(Buffer.from('first'))
+  const first = content.snapshot()
+  content.write(0, Buffer.from('w'))
+  const second = content.snapshot()
+  content.resize(1)
+  content.resize(3)
+  t.same([first, second, content.bytes].map(String), ['first', 'wirst', 'w\0\0'])
+})

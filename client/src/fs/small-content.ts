@@ -1,18 +1,25 @@
 /** The whole content of a small file in memory. It does no input or output. */
+
 import { assert } from '@hopbine/common/base/assert.ts'
 import { INLINE_BYTES_MAX } from '@hopbine/common/base/limits.ts'
+import { ownCopy } from '@hopbine/common/wire/buffer-pool.ts'
+
+const NO_MEMORY = Buffer.alloc(0)
 
 export class SmallContent {
-  #memory: Buffer
-  #length: number
+  #memory: Buffer = NO_MEMORY
+  #length = 0
+  /** A snapshot lies in the memory. */
+  #isShared = false
   /** Differs from what the server has. */
   isDirty = false
 
   constructor(content: Uint8Array, length = content.length) {
     assert(length <= INLINE_BYTES_MAX, `a small file of ${length} bytes`)
-    this.#memory = Buffer.alloc(length)
-    this.#memory.set(content.subarray(0, length))
-    this.#length = length
+    if (length === 0) return
+    this.write(0, content.subarray(0, length))
+    this.resize(length)
+    this.isDirty = false
   }
 
   get length(): number {
@@ -24,6 +31,13 @@ export class SmallContent {
     return this.#memory.subarray(0, this.#length)
   }
 
+  /** The content, which later changes leave alone. A file that was written in one piece is not copied. */
+  snapshot(): Buffer {
+    if (this.#length < this.#memory.length) return ownCopy(this.bytes)
+    this.#isShared = true
+    return this.#memory
+  }
+
   /** Whether a file with a byte at `end - 1` is still small. */
   fits(end: number): boolean {
     return end <= INLINE_BYTES_MAX
@@ -33,6 +47,7 @@ export class SmallContent {
   write(position: number, bytes: Uint8Array): void {
     const end = position + bytes.length
     this.#reserve(end)
+    if (position > this.#length) this.#memory.fill(0, this.#length, position)
     this.#memory.set(bytes, position)
     if (end > this.#length) this.#length = end
     this.isDirty = true
@@ -41,16 +56,18 @@ export class SmallContent {
   /** Cuts the content or grows it by zeros. */
   resize(length: number): void {
     this.#reserve(length)
-    if (length < this.#length) this.#memory.fill(0, length, this.#length)
+    if (length > this.#length) this.#memory.fill(0, this.#length, length)
     this.#length = length
     this.isDirty = true
   }
 
-  /** Memory behind `length` is always zero. */
+  /** Memory behind `length` may hold anything. */
   #reserve(end: number): void {
-    if (end <= this.#memory.length) return
-    const larger = Buffer.alloc(Math.min(Math.max(end, this.#memory.length * 2), INLINE_BYTES_MAX))
-    larger.set(this.bytes)
-    this.#memory = larger
+    if (end <= this.#memory.length && !this.#isShared) return
+    const room = end <= this.#length ? this.#length : Math.max(end, this.#length * 2)
+    const own = Buffer.allocUnsafeSlow(Math.min(room, INLINE_BYTES_MAX))
+    if (this.#length > 0) own.set(this.bytes)
+    this.#memory = own
+    this.#isShared = false
   }
 }

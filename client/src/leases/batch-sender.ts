@@ -15,8 +15,8 @@ import { type OperationQueue, type QueuedStep, wireOf } from './operation-queue.
 
 /** How long an operation waits for others to be sent with it, in milliseconds. */
 const AGE_MS = 50
-/** Bytes of one batch's requests. */
-const BATCH_BYTES_MAX = 1024 * 1024
+/** Bytes of one batch's requests: few enough for the connection to keep its buffer. */
+const BATCH_BYTES_MAX = 448 * 1024
 /** Between two tries of a batch that was not taken, in milliseconds. */
 const PAUSE_MS = 500
 /** Answers after which a batch is not sent again. */

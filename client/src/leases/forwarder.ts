@@ -2,6 +2,7 @@
  * Calls that the namenode answers. What is queued about their subjects is committed before, what they change
  * in leased directories is known here after, and where local calls could come in between, those wait.
  */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import {
@@ -27,6 +28,7 @@ import type { FileStatus } from '@hopbine/common/protocol/types.ts'
 import type { RequestOptions, RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { Speaker } from '@hopbine/common/rpc/principal-handles.ts'
 import { movesAccessTime } from '@hopbine/common/rules/access-time.ts'
+import { ownCopy } from '@hopbine/common/wire/buffer-pool.ts'
 import { type Footprint, footprintOf } from './footprint.ts'
 import type { LeaseKeeper } from './lease-keeper.ts'
 import { named } from './local-state.ts'
@@ -146,7 +148,7 @@ export class Forwarder {
     if (inode === undefined || !inode.isCovered || inode.content !== undefined || inline === undefined) return
     if (!this.#tenure.queue.isSettled(inode.pending) || inline.length !== inode.status.size) return
     if (inode.isOpenAtServer) return
-    this.#tenure.keepContent(inode, Buffer.from(inline))
+    this.#tenure.kept.keep(inode, ownCopy(inline))
   }
 
   async #changeContent<Req, Res>(
@@ -168,16 +170,13 @@ export class Forwarder {
   }
 
   async #whileBusy<T>(inode: LocalInode, work: () => Promise<T>): Promise<T> {
-    let done: (() => void) | undefined
-    const busy = new Promise<void>(resolve => {
-      done = resolve
-    })
+    const { promise: busy, resolve: done } = Promise.withResolvers<void>()
     inode.busy = busy
     try {
       return await work()
     } finally {
       if (inode.busy === busy) inode.busy = undefined
-      done?.()
+      done()
     }
   }
 
@@ -387,14 +386,11 @@ export class Forwarder {
 
 /** Answers how to let local calls go on. */
 function block(directories: readonly LocalDirectory[]): () => void {
-  let done: (() => void) | undefined
-  const until = new Promise<void>(resolve => {
-    done = resolve
-  })
+  const { promise: until, resolve: done } = Promise.withResolvers<void>()
   for (const directory of directories) directory.blocked = until
   return () => {
     // A recall that came meanwhile goes on waiting for its own end.
     for (const directory of directories) if (directory.blocked === until) directory.blocked = undefined
-    done?.()
+    done()
   }
 }

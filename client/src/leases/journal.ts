@@ -72,8 +72,8 @@ export class Journal implements StepLog {
   readonly #head: Omit<JournalHead, 'applied'>
   #fd: number
   #bytes = 0
-  /** Steps that changed since they were written. */
-  readonly #unwritten = new Set<QueuedStep>()
+  /** Steps that changed since they were written; some more than once. */
+  #unwritten: QueuedStep[] = []
   #timer: NodeJS.Timeout | undefined
 
   private constructor(path: string, head: Omit<JournalHead, 'applied'>) {
@@ -90,41 +90,46 @@ export class Journal implements StepLog {
   }
 
   added(step: QueuedStep): void {
-    this.#unwritten.add(step)
+    this.#unwritten.push(step)
     if (step.isOfOpenFile) return this.#writeSoon()
     try {
       this.writeDown()
     } catch (error) {
       // It is refused; what was answered before is still to be written.
-      this.#unwritten.delete(step)
+      this.#unwritten.pop()
       throw error
     }
   }
 
   amended(step: QueuedStep): void {
-    this.#unwritten.add(step)
+    if (this.#unwritten.at(-1) !== step) this.#unwritten.push(step)
     if (step.isOfOpenFile) this.#writeSoon()
     else this.writeDown()
   }
 
   cancelled(steps: readonly QueuedStep[]): void {
-    for (const step of steps) this.#unwritten.add(step)
+    for (const step of steps) this.#unwritten.push(step)
     this.writeDown()
   }
 
   /** One write for all of it, in order. */
   writeDown(): void {
-    if (this.#unwritten.size === 0) return
-    const steps = [...this.#unwritten].sort((a, b) => a.ticket - b.ticket)
+    if (this.#unwritten.length === 0) return
+    const steps = this.#unwritten
+    if (steps.length > 1) steps.sort((a, b) => a.ticket - b.ticket)
     writer.reset()
-    for (const step of steps) this.#frameStep(step)
+    let last: QueuedStep | undefined
+    for (const step of steps) {
+      if (step !== last) this.#frameStep(step)
+      last = step
+    }
     this.#append()
     for (const step of steps) step.isWritten = true
-    this.#unwritten.clear()
+    this.#unwritten = []
   }
 
   emptied(applied: number): void {
-    this.#unwritten.clear()
+    this.#unwritten = []
     if (this.#bytes < CUT_BYTES) return
     this.cut(applied)
   }
@@ -147,7 +152,7 @@ export class Journal implements StepLog {
     this.#fd = openEmpty(next)
     this.#bytes = 0
     this.#writeHead(applied)
-    for (const step of steps) this.#unwritten.add(step)
+    for (const step of steps) this.#unwritten.push(step)
     this.writeDown()
     renameSync(next, this.path)
     closeSync(old)
@@ -191,7 +196,7 @@ export class Journal implements StepLog {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
       this.#writeWhatGoes()
-      if (this.#unwritten.size > 0) this.#writeSoon()
+      if (this.#unwritten.length > 0) this.#writeSoon()
     }, OPEN_FILE_MS).unref()
   }
 
@@ -226,10 +231,9 @@ function frame(kind: number, encode: () => void): void {
   writer.u32(0)
   writer.u8(kind)
   encode()
-  const bytes = writer.view()
-  const body = bytes.subarray(start + FRAME_BYTES)
-  bytes.writeUInt32LE(body.length, start)
-  bytes.writeUInt32LE(crc32c(body), start + 4)
+  const body = writer.viewRange(start + FRAME_BYTES, writer.position)
+  writer.patchU32(start, body.length)
+  writer.patchU32(start + 4, crc32c(body))
 }
 
 function encodeStep(step: QueuedStep): void {

@@ -20,6 +20,7 @@ import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { type Extent, type FileStatus, FLAG, KIND } from '@hopbine/common/protocol/types.ts'
 import { READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { Detour } from './detour.ts'
+import { KEPT_BYTES_MAX } from './kept-content.ts'
 import { setModified } from './local-names.ts'
 import {
   hindranceOf,
@@ -53,6 +54,8 @@ export function localOpen(
   requireRight(inode.status, caller, READ)
   const content = inode.isOpenAtServer ? undefined : contentOf(inode)
   if (content === undefined) return elsewhereFor(inode)
+  const [directory] = inode.places
+  if (directory !== undefined) directory.wastedBytes = Math.max(0, directory.wastedBytes - 2 * content.length)
   const inline = content.length > 0 ? content : undefined
   return { status: named(inode.status, ''), inline, extents: [], blocks: [] }
 }
@@ -62,6 +65,8 @@ function elsewhereFor(inode: LocalInode): Detour {
   const [directory] = inode.places
   const isSmall = (inode.status.flags & FLAG.inline) !== 0
   if (directory === undefined || !isSmall || !mayBeReadAhead(inode)) return Detour.forward
+  // It is read at random and too large to be kept.
+  if (directory.wastedBytes > KEPT_BYTES_MAX) return Detour.forward
   directory.firstMissed ??= inode.id
   return directory.firstMissed === inode.id ? Detour.forward : Detour.content(inode.id)
 }
@@ -116,8 +121,8 @@ export function localComplete(
     if (detour !== undefined) return detour
   } else if (inline !== undefined) {
     if (inline.length > INLINE_BYTES_MAX) return Detour.upgrade(inodeId)
-    // The caller's memory may be used again.
-    const detour = setContent(state, inode, Buffer.from(inline))
+    // As with any call, which may be sent again: the caller leaves these bytes alone.
+    const detour = setContent(state, inode, inline)
     if (detour !== undefined) return detour
   } else if (size !== inode.status.size) {
     const content = contentOf(inode)
@@ -243,7 +248,7 @@ function setContent(state: LocalState, inode: LocalInode, content: Uint8Array): 
     const detour = queueContent(state, inode, content, time)
     if (detour !== undefined) return detour.kind === 'forward' ? elsewhere(inode) : detour
   }
-  state.keepContent(inode, content)
+  state.kept.keep(inode, content)
   status.size = content.length
   if (content.length > 0) status.flags |= FLAG.inline
   else status.flags &= ~FLAG.inline

@@ -80,7 +80,8 @@ export function localCreate(
   if (isForNamenode(place.directory)) return Detour.forward
   const blockSize = request.blockSize || BLOCK_BYTES_DEFAULT
   const replication = request.replication || REPLICATION_DEFAULT
-  const whole = { ...request, inline, blockSize, replication }
+  const { path, mode, umask, stays } = request
+  const whole = { path, mode, umask, stays, ifExists, createParents, inline, blockSize, replication }
   const made = make(
     state,
     place,
@@ -255,6 +256,7 @@ export function dropName(
     setChanged(inode.status, time)
   }
   inode.own = undefined
+  if (!isKept && inode.status.nlink === 0) state.kept.forget(inode)
   state.overlay.take(directory, name, isKept)
   countEntry(directory, -1, inode, time)
 }

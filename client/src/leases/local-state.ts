@@ -1,4 +1,5 @@
 /** What local operations work on, and the steps that all of them share: finding a place and its rights. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { parseInodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type { Method } from '@hopbine/common/protocol/method.ts'
@@ -7,6 +8,7 @@ import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import { EXECUTE, grants, passesSticky, WRITE } from '@hopbine/common/rules/permission.ts'
 import { checkedName } from '../fs/paths.ts'
 import { Detour } from './detour.ts'
+import type { KeptContent } from './kept-content.ts'
 import type { OperationQueue, QueuedStep, StepTime } from './operation-queue.ts'
 import type { LocalDirectory, LocalInode, Overlay } from './overlay.ts'
 import type { Charge, Room } from './quota-rooms.ts'
@@ -25,6 +27,7 @@ export interface LocalState {
   readonly self: LocalCaller
   readonly overlay: Overlay
   readonly queue: OperationQueue
+  readonly kept: KeptContent
   /**
    * Whether a program has it open for writing, so that its close is to come, which writes the journal.
    * Undefined: nobody tells, and everything is written at once.
@@ -41,8 +44,6 @@ export interface LocalState {
    * `instead`: of what was charged before.
    */
   roomFor(charge: Charge | undefined, instead?: Room): Detour | undefined
-  /** The whole content of a small file is this, for whoever reads it. */
-  keepContent(inode: LocalInode, content: Uint8Array): void
   /**
    * Undefined, or what a change has to wait for: room in the queue, in the leases, or a namenode that takes
    * it. `isFreeing`: the change frees space, so a full disk is none.

@@ -88,6 +88,8 @@ export class LocalDirectory {
   isLeaving = false
   /** The first small file in it that was read and whose content was not known here. */
   firstMissed: number | undefined
+  /** Bytes that were read ahead in it, less twice those that were then found here. */
+  wastedBytes = 0
   /** The last period in which it was used; 0: it is new. */
   usedIn = 0
   #sorted: string[] | undefined

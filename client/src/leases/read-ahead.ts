@@ -2,10 +2,12 @@
  * Content of small files that a program which reads a directory file by file asks for next: one question for
  * many of them. What changed here meanwhile, or was given back, is not touched.
  */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { readSmallFiles } from '@hopbine/common/protocol/directory-leases.ts'
 import type { ResponseOf } from '@hopbine/common/protocol/method.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
+import { ownCopy } from '@hopbine/common/wire/buffer-pool.ts'
 import type { LeaseCounters } from './lease-counters.ts'
 import type { LocalDirectory, LocalInode } from './overlay.ts'
 import type { Tenure } from './tenure.ts'
@@ -47,7 +49,10 @@ export class ReadAhead {
       const { files } = await this.#rpc.call(readSmallFiles, { inodeId, bytes: AHEAD_BYTES })
       if (overlay.directories.get(directory.id) !== directory) return
       this.#counters.readAhead += files.length
-      for (const file of files) this.#keep(file, directory, before)
+      for (const file of files) {
+        directory.wastedBytes += file.inline.length
+        this.#keep(file, directory, before)
+      }
     } catch (error) {
       // The call itself, which goes to the namenode then, tells what is wrong.
       if (!isFsError(error)) throw error
@@ -60,7 +65,7 @@ export class ReadAhead {
     if (!mayBeReadAhead(inode) || inode.pending > before) return
     if (inode.status.generation !== generation || inode.status.size !== inline.length) return
     // A view would keep the whole message.
-    this.#tenure.keepContent(inode, Buffer.from(inline))
+    this.#tenure.kept.keep(inode, ownCopy(inline))
   }
 }
 

@@ -13,18 +13,17 @@ import type { ClusterClock } from './cluster-clock.ts'
 import { Detour } from './detour.ts'
 import { IdPool } from './id-pool.ts'
 import { Journal } from './journal.ts'
+import { KeptContent } from './kept-content.ts'
 import type { LeaseCounters } from './lease-counters.ts'
 import type { LocalCaller, LocalState } from './local-state.ts'
 import { lostError, OperationQueue, type QueuedStep, type StepTime } from './operation-queue.ts'
-import { type LocalInode, Overlay } from './overlay.ts'
+import { Overlay } from './overlay.ts'
 import type { Charge, Room } from './quota-rooms.ts'
 
 /** Directories held at most; before one more is made, old ones are given back. */
 export const DIRECTORIES_MAX = 12_288
 /** Entries of all of them. */
 export const ENTRIES_MAX = 500_000
-/** Content of small files that is kept for readers, in bytes. */
-const CONTENT_BYTES_MAX = 16 * 1024 * 1024
 /** The kernel may use for so long what it was told under a lease, in milliseconds. */
 const KERNEL_MS = 1_000
 /** Between two operations in the same millisecond, in nanoseconds. */
@@ -80,8 +79,7 @@ export class Tenure implements LocalState {
   /** Changes of rights up to here are known to be committed. */
   #syncedReach = 0
   isOver = false
-  readonly #kept = new Map<LocalInode, Uint8Array>()
-  #keptBytes = 0
+  readonly kept = new KeptContent(ticket => this.queue.isSettled(ticket))
 
   private constructor(parts: TenureParts) {
     this.#parts = parts
@@ -168,21 +166,6 @@ export class Tenure implements LocalState {
     const isCrowded =
       this.overlay.directories.size >= DIRECTORIES_MAX || this.overlay.entryCount >= ENTRIES_MAX
     return isCrowded ? this.onCrowded?.() : undefined
-  }
-
-  /** Content of a small file, for readers: within a bound, what was kept first goes first. */
-  keepContent(inode: LocalInode, content: Uint8Array): void {
-    inode.content = content
-    this.#keptBytes += content.length - (this.#kept.get(inode)?.length ?? 0)
-    this.#kept.delete(inode)
-    this.#kept.set(inode, content)
-    for (const [oldest, bytes] of this.#kept) {
-      // What is not committed is nowhere else; the queue has its own bound.
-      if (this.#keptBytes <= CONTENT_BYTES_MAX || !this.queue.isSettled(oldest.pending)) return
-      this.#kept.delete(oldest)
-      this.#keptBytes -= bytes.length
-      if (oldest.content === bytes) oldest.content = undefined
-    }
   }
 
   /** Rights that others go by at the namenode are what they are here. */

@@ -1,4 +1,4 @@
-/** Paths that begin at an inode instead of the root: `/.reserved/.inodes/ID[/NAME…]`. Pure. */
+/** Paths that begin at an inode instead of the root: `/.reserved/.inodes/ID[/NAME…]`. */
 
 export const INODE_PREFIX = '/.reserved/.inodes/'
 
@@ -9,13 +9,25 @@ export interface InodePath {
   readonly name: string
 }
 
-/** The path that names an inode whatever its names are; it survives renames. */
-export function inodePath(inodeId: number): string {
-  return `${INODE_PREFIX}${inodeId}`
+/** A mount takes most paths apart right after it has put them together. */
+let lastPath = ''
+let lastParts: InodePath | undefined
+
+/** The path of an inode whatever its names are, which survives renames. */
+export function inodePath(id: number): string {
+  return childPath(id, '')
+}
+
+/** The path of one name, without a slash, in a directory. */
+export function childPath(id: number, name: string): string {
+  lastParts = { id, name }
+  lastPath = name === '' ? `${INODE_PREFIX}${id}` : `${INODE_PREFIX}${id}/${name}`
+  return lastPath
 }
 
 /** The parts of `/.reserved/.inodes/ID` or `/.reserved/.inodes/ID/NAME`; undefined for any other path. */
 export function parseInodePath(path: string): InodePath | undefined {
+  if (path === lastPath) return lastParts
   if (!path.startsWith(INODE_PREFIX)) return undefined
   const end = path.indexOf('/', INODE_PREFIX.length)
   const id = Number(path.slice(INODE_PREFIX.length, end < 0 ? undefined : end))

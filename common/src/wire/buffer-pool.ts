@@ -66,3 +66,10 @@ export class SharedBuffer {
     if (this.#holders === 0) this.#pool.give(this.memory)
   }
 }
+
+/** A copy to be kept for long: one of `Buffer.from` would keep alive all that shares Node's slab with it. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}

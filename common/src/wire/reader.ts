@@ -2,8 +2,10 @@
  * Reads primitive values from one message. Every step checks the end: a short or lying message throws
  * `FsError(BAD_FRAME)`, never reads past it, and never allocates more than the message holds.
  */
+
 import { isUtf8 } from 'node:buffer'
 import { FsError } from '../base/errors.ts'
+import { viewOf } from './data-view.ts'
 
 export class Reader {
   readonly #buffer: Buffer
@@ -13,7 +15,7 @@ export class Reader {
 
   constructor(buffer: Buffer, start = 0, end = buffer.length) {
     this.#buffer = buffer
-    this.#view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length)
+    this.#view = viewOf(buffer)
     this.#position = start
     this.#end = end
   }
@@ -69,8 +71,9 @@ export class Reader {
 
   text(): string {
     const length = this.u16()
+    if (length === 0) return ''
     const at = this.#take(length)
-    const text = this.#buffer.toString('utf8', at, at + length)
+    const text = this.#buffer.toString(undefined, at, at + length)
     // Node replaces invalid bytes by U+FFFD, so only a text that holds one needs the costly look.
     if (text.includes('\ufffd') && !isUtf8(this.#buffer.subarray(at, at + length))) {
       throw new FsError('INVALID_NAME', 'a text is not valid UTF-8')

@@ -15,8 +15,8 @@ import type {
 } from './request.ts'
 
 /** The header, or undefined when the bytes cannot be a message: then there is nobody to answer. */
-export function decodeHeader(bytes: Buffer): RequestHeader | undefined {
-  if (bytes.length < IN_HEADER_BYTES) return undefined
+export function decodeHeader(bytes: Buffer, length = bytes.length): RequestHeader | undefined {
+  if (length < IN_HEADER_BYTES) return undefined
   const reader = new MessageReader(bytes, 0, IN_HEADER_BYTES)
   const header = {
     length: reader.u32(),
@@ -27,7 +27,7 @@ export function decodeHeader(bytes: Buffer): RequestHeader | undefined {
     gid: reader.u32(),
     pid: reader.u32(),
   }
-  return header.length === bytes.length && Number.isSafeInteger(header.unique) ? header : undefined
+  return header.length === length && Number.isSafeInteger(header.unique) ? header : undefined
 }
 
 /**
@@ -84,14 +84,17 @@ const BODIES: BodyDecoders = {
   },
   link: reader => ({ oldNodeId: reader.u64(), name: reader.name() }),
   open: opening,
-  create: reader => ({ ...newFile(reader), name: reader.name() }),
+  create: reader => {
+    const { flags, mode, umask, openFlags } = newFile(reader)
+    return { flags, mode, umask, openFlags, name: reader.name() }
+  },
   // A slash stands where the name would be.
   tmpfile: newFile,
   read: reader => {
-    const range = readRange(reader)
+    const { handle, offset, size } = readRange(reader)
     reader.skip(4 + 8)
     const flags = reader.u32()
-    return { ...range, flags }
+    return { handle, offset, size, flags }
   },
   write: reader => {
     const [handle, offset, size, writeFlags] = [reader.u64(), reader.u64(), reader.u32(), reader.u32()]

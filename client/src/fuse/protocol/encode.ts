@@ -67,22 +67,24 @@ const WORD = 2 ** 32
 /** A message with room for `bytes` behind its header. */
 function message(unique: number, bytes: number): Buffer {
   const out = Buffer.allocUnsafe(OUT_HEADER_BYTES + bytes)
-  out.writeUInt32LE(out.length, 0)
-  out.writeInt32LE(0, 4)
-  putU64(out, 8, unique)
+  put32(out, 0, out.length)
+  put32(out, 4, 0)
+  put64(out, 8, unique)
   return out
 }
 
-function putU64(out: Buffer, at: number, value: number): void {
-  out.writeUInt32LE(value % WORD, at)
-  out.writeUInt32LE(Math.floor(value / WORD), at + 4)
+/** The low 32 bits, of a negative number too. Buffer's own methods spend most of their time on checks. */
+function put32(out: Buffer, at: number, value: number): void {
+  out[at] = value
+  out[at + 1] = value >>> 8
+  out[at + 2] = value >>> 16
+  out[at + 3] = value >>> 24
 }
 
 /** Two's complement; exact within ±2^53. */
-function putI64(out: Buffer, at: number, value: number): void {
-  const high = Math.floor(value / WORD)
-  out.writeUInt32LE(value - high * WORD, at)
-  out.writeInt32LE(high, at + 4)
+function put64(out: Buffer, at: number, value: number): void {
+  put32(out, at, value | 0)
+  put32(out, at + 4, Math.floor(value / WORD))
 }
 
 /** An answer without a body. */
@@ -93,14 +95,14 @@ export function encodeDone(unique: number): Buffer {
 /** `errno` is the positive number of the error. */
 export function encodeError(unique: number, errno: number): Buffer {
   const out = message(unique, 0)
-  out.writeInt32LE(-errno, 4)
+  put32(out, 4, -errno)
   return out
 }
 
 /** The header alone of an answer whose body is written behind it. */
 export function encodeDataHeader(unique: number, bytes: number): Buffer {
   const out = message(unique, 0)
-  out.writeUInt32LE(OUT_HEADER_BYTES + bytes, 0)
+  put32(out, 0, OUT_HEADER_BYTES + bytes)
   return out
 }
 
@@ -127,7 +129,7 @@ export function encodeNegativeEntry(unique: number, entryMs: number): Buffer {
 export function encodeAttributes(unique: number, attributes: Attributes, lifetimeMs: number): Buffer {
   const out = message(unique, 16 + ATTRIBUTES_BYTES)
   putLifetime(out, OUT_HEADER_BYTES, OUT_HEADER_BYTES + 8, lifetimeMs)
-  out.writeUInt32LE(0, OUT_HEADER_BYTES + 12)
+  put32(out, OUT_HEADER_BYTES + 12, 0)
   putAttributes(out, OUT_HEADER_BYTES + 16, attributes)
   return out
 }
@@ -148,14 +150,14 @@ export function encodeCreate(unique: number, entry: Entry, handle: number, flags
 /** How many bytes were written or copied, or how long an attribute's value is. */
 export function encodeSize(unique: number, size: number): Buffer {
   const out = message(unique, 8)
-  out.writeUInt32LE(size, OUT_HEADER_BYTES)
-  out.writeUInt32LE(0, OUT_HEADER_BYTES + 4)
+  put32(out, OUT_HEADER_BYTES, size)
+  put32(out, OUT_HEADER_BYTES + 4, 0)
   return out
 }
 
 export function encodeOffset(unique: number, offset: number): Buffer {
   const out = message(unique, 8)
-  putU64(out, OUT_HEADER_BYTES, offset)
+  put64(out, OUT_HEADER_BYTES, offset)
   return out
 }
 
@@ -164,10 +166,10 @@ export function encodeLock(
   lock: { readonly start: number; readonly end: bigint; readonly type: number; readonly pid: number },
 ): Buffer {
   const out = message(unique, 24)
-  putU64(out, OUT_HEADER_BYTES, lock.start)
+  put64(out, OUT_HEADER_BYTES, lock.start)
   out.writeBigUInt64LE(lock.end, OUT_HEADER_BYTES + 8)
-  out.writeUInt32LE(lock.type, OUT_HEADER_BYTES + 16)
-  out.writeUInt32LE(lock.pid, OUT_HEADER_BYTES + 20)
+  put32(out, OUT_HEADER_BYTES + 16, lock.type)
+  put32(out, OUT_HEADER_BYTES + 20, lock.pid)
   return out
 }
 
@@ -175,14 +177,14 @@ export function encodeRoom(unique: number, room: Room): Buffer {
   const out = message(unique, 80)
   out.fill(0, OUT_HEADER_BYTES)
   const at = OUT_HEADER_BYTES
-  putU64(out, at, room.blocks)
-  putU64(out, at + 8, room.blocksFree)
-  putU64(out, at + 16, room.blocksFree)
-  putU64(out, at + 24, room.files)
-  putU64(out, at + 32, room.filesFree)
-  out.writeUInt32LE(room.blockSize, at + 40)
-  out.writeUInt32LE(room.nameBytesMax, at + 44)
-  out.writeUInt32LE(room.blockSize, at + 48)
+  put64(out, at, room.blocks)
+  put64(out, at + 8, room.blocksFree)
+  put64(out, at + 16, room.blocksFree)
+  put64(out, at + 24, room.files)
+  put64(out, at + 32, room.filesFree)
+  put32(out, at + 40, room.blockSize)
+  put32(out, at + 44, room.nameBytesMax)
+  put32(out, at + 48, room.blockSize)
   return out
 }
 
@@ -190,17 +192,17 @@ export function encodeInit(unique: number, answer: InitAnswer): Buffer {
   const out = message(unique, 64)
   out.fill(0, OUT_HEADER_BYTES)
   const at = OUT_HEADER_BYTES
-  out.writeUInt32LE(VERSION_MAJOR, at)
-  out.writeUInt32LE(answer.minor, at + 4)
-  out.writeUInt32LE(answer.readAheadBytes, at + 8)
-  out.writeUInt32LE(answer.flags[0] >>> 0, at + 12)
+  put32(out, at, VERSION_MAJOR)
+  put32(out, at + 4, answer.minor)
+  put32(out, at + 8, answer.readAheadBytes)
+  put32(out, at + 12, answer.flags[0])
   out.writeUInt16LE(answer.backgroundMax, at + 16)
   out.writeUInt16LE(answer.congestionThreshold, at + 18)
-  out.writeUInt32LE(answer.writeBytesMax, at + 20)
+  put32(out, at + 20, answer.writeBytesMax)
   // Times are exact to one nanosecond.
-  out.writeUInt32LE(1, at + 24)
+  put32(out, at + 24, 1)
   out.writeUInt16LE(answer.pagesMax, at + 28)
-  out.writeUInt32LE(answer.flags[1] >>> 0, at + 32)
+  put32(out, at + 32, answer.flags[1])
   return out
 }
 
@@ -210,20 +212,20 @@ export function encodeInit(unique: number, answer: InitAnswer): Buffer {
  */
 export function encodeInvalidateInode(nodeId: number, offset: number, length: number): Buffer {
   const out = message(0, 24)
-  out.writeInt32LE(NOTIFY.invalidateInode, 4)
-  putU64(out, OUT_HEADER_BYTES, nodeId)
-  putI64(out, OUT_HEADER_BYTES + 8, offset)
-  putI64(out, OUT_HEADER_BYTES + 16, length)
+  put32(out, 4, NOTIFY.invalidateInode)
+  put64(out, OUT_HEADER_BYTES, nodeId)
+  put64(out, OUT_HEADER_BYTES + 8, offset)
+  put64(out, OUT_HEADER_BYTES + 16, length)
   return out
 }
 
 /** The kernel puts bytes into its pages of a file, which grows to hold them. It waits for those pages. */
 export function encodeStore(nodeId: number, offset: number, bytes: Uint8Array): Buffer {
   const out = message(0, 24 + bytes.length)
-  out.writeInt32LE(NOTIFY.store, 4)
-  putU64(out, OUT_HEADER_BYTES, nodeId)
-  putU64(out, OUT_HEADER_BYTES + 8, offset)
-  putU64(out, OUT_HEADER_BYTES + 16, bytes.length)
+  put32(out, 4, NOTIFY.store)
+  put64(out, OUT_HEADER_BYTES, nodeId)
+  put64(out, OUT_HEADER_BYTES + 8, offset)
+  put64(out, OUT_HEADER_BYTES + 16, bytes.length)
   out.set(bytes, OUT_HEADER_BYTES + 24)
   return out
 }
@@ -232,10 +234,10 @@ export function encodeStore(nodeId: number, offset: number, bytes: Uint8Array): 
 export function encodeInvalidateEntry(parentId: number, name: string): Buffer {
   const nameBytes = Buffer.byteLength(name)
   const out = message(0, 16 + nameBytes + 1)
-  out.writeInt32LE(NOTIFY.invalidateEntry, 4)
-  putU64(out, OUT_HEADER_BYTES, parentId)
-  out.writeUInt32LE(nameBytes, OUT_HEADER_BYTES + 8)
-  out.writeUInt32LE(0, OUT_HEADER_BYTES + 12)
+  put32(out, 4, NOTIFY.invalidateEntry)
+  put64(out, OUT_HEADER_BYTES, parentId)
+  put32(out, OUT_HEADER_BYTES + 8, nameBytes)
+  put32(out, OUT_HEADER_BYTES + 12, 0)
   out.write(name, OUT_HEADER_BYTES + 16)
   out[out.length - 1] = 0
   return out
@@ -244,7 +246,7 @@ export function encodeInvalidateEntry(parentId: number, name: string): Buffer {
 /** Every cached entry of the mount is looked up anew; takes no lock in the kernel (7.44). */
 export function encodeIncrementEpoch(): Buffer {
   const out = message(0, 0)
-  out.writeInt32LE(NOTIFY.incrementEpoch, 4)
+  put32(out, 4, NOTIFY.incrementEpoch)
   return out
 }
 
@@ -285,18 +287,18 @@ export class DirectoryPage {
   }
 
   finish(): Buffer {
-    this.#out.writeUInt32LE(this.#at, 0)
-    this.#out.writeInt32LE(0, 4)
-    putU64(this.#out, 8, this.#unique)
+    put32(this.#out, 0, this.#at)
+    put32(this.#out, 4, 0)
+    put64(this.#out, 8, this.#unique)
     return this.#out.subarray(0, this.#at)
   }
 
   #put(name: string, nameBytes: number, inode: number, type: number, cookie: number): void {
     const at = this.#at
-    putU64(this.#out, at, inode)
-    putU64(this.#out, at + 8, cookie)
-    this.#out.writeUInt32LE(nameBytes, at + 16)
-    this.#out.writeUInt32LE(type, at + 20)
+    put64(this.#out, at, inode)
+    put64(this.#out, at + 8, cookie)
+    put32(this.#out, at + 16, nameBytes)
+    put32(this.#out, at + 20, type)
     this.#out.write(name, at + DIRENT_BYTES)
     this.#at = at + padded(DIRENT_BYTES + nameBytes)
     this.#out.fill(0, at + DIRENT_BYTES + nameBytes, this.#at)
@@ -308,40 +310,40 @@ function padded(bytes: number): number {
 }
 
 function putEntry(out: Buffer, at: number, { nodeId, attributes, lifetimes }: Entry): void {
-  putU64(out, at, nodeId)
+  put64(out, at, nodeId)
   // Node ids are never used again, so that all of them are of one generation.
-  putU64(out, at + 8, 0)
+  put64(out, at + 8, 0)
   putLifetime(out, at + 16, at + 32, lifetimes.entryMs)
   putLifetime(out, at + 24, at + 36, lifetimes.attributesMs)
   putAttributes(out, at + 40, attributes)
 }
 
 function putLifetime(out: Buffer, secondsAt: number, nanosAt: number, ms: number): void {
-  putU64(out, secondsAt, Math.floor(ms / 1000))
-  out.writeUInt32LE((ms % 1000) * 1_000_000, nanosAt)
+  put64(out, secondsAt, Math.floor(ms / 1000))
+  put32(out, nanosAt, (ms % 1000) * 1_000_000)
 }
 
 function putAttributes(out: Buffer, at: number, value: Attributes): void {
-  putU64(out, at, value.inode)
-  putU64(out, at + 8, value.size)
-  putU64(out, at + 16, value.blocks)
-  putI64(out, at + 24, value.atime.seconds)
-  putI64(out, at + 32, value.mtime.seconds)
-  putI64(out, at + 40, value.ctime.seconds)
-  out.writeUInt32LE(value.atime.nanos, at + 48)
-  out.writeUInt32LE(value.mtime.nanos, at + 52)
-  out.writeUInt32LE(value.ctime.nanos, at + 56)
-  out.writeUInt32LE(value.mode, at + 60)
-  out.writeUInt32LE(value.nlink, at + 64)
-  out.writeUInt32LE(value.uid, at + 68)
-  out.writeUInt32LE(value.gid, at + 72)
-  out.writeUInt32LE(value.device, at + 76)
-  out.writeUInt32LE(value.blockSize, at + 80)
-  out.writeUInt32LE(0, at + 84)
+  put64(out, at, value.inode)
+  put64(out, at + 8, value.size)
+  put64(out, at + 16, value.blocks)
+  put64(out, at + 24, value.atime.seconds)
+  put64(out, at + 32, value.mtime.seconds)
+  put64(out, at + 40, value.ctime.seconds)
+  put32(out, at + 48, value.atime.nanos)
+  put32(out, at + 52, value.mtime.nanos)
+  put32(out, at + 56, value.ctime.nanos)
+  put32(out, at + 60, value.mode)
+  put32(out, at + 64, value.nlink)
+  put32(out, at + 68, value.uid)
+  put32(out, at + 72, value.gid)
+  put32(out, at + 76, value.device)
+  put32(out, at + 80, value.blockSize)
+  put32(out, at + 84, 0)
 }
 
 function putOpen(out: Buffer, at: number, handle: number, flags: number): void {
-  putU64(out, at, handle)
-  out.writeUInt32LE(flags, at + 8)
-  out.writeInt32LE(0, at + 12)
+  put64(out, at, handle)
+  put32(out, at + 8, flags)
+  put32(out, at + 12, 0)
 }

@@ -3,7 +3,9 @@
  * platform that Node supports Linux on, besides s390x, which the mount refuses). It never reads beyond the
  * message.
  */
+
 import { isUtf8 } from 'node:buffer'
+import { viewOf } from '@hopbine/common/wire/data-view.ts'
 
 /** A message that does not follow the protocol; `errno` is the answer that the kernel gets. */
 export class ProtocolError extends Error {
@@ -20,11 +22,13 @@ const WORD = 2 ** 32
 
 export class MessageReader {
   readonly #bytes: Buffer
+  readonly #view: DataView
   readonly #end: number
   #at: number
 
   constructor(bytes: Buffer, start: number, end: number) {
     this.#bytes = bytes
+    this.#view = viewOf(bytes)
     this.#at = start
     this.#end = end
   }
@@ -34,24 +38,24 @@ export class MessageReader {
   }
 
   u32(): number {
-    return this.#bytes.readUInt32LE(this.#advance(4))
+    return this.#view.getUint32(this.#advance(4), true)
   }
 
   /** Exact up to 2^53; larger ones are rounded, which is enough to refuse them. */
   u64(): number {
     const at = this.#advance(8)
-    return this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * WORD
+    return this.#view.getUint32(at, true) + this.#view.getUint32(at + 4, true) * WORD
   }
 
   /** Signed; exact within ±2^53. */
   i64(): number {
     const at = this.#advance(8)
-    return this.#bytes.readUInt32LE(at) + this.#bytes.readInt32LE(at + 4) * WORD
+    return this.#view.getUint32(at, true) + this.#view.getInt32(at + 4, true) * WORD
   }
 
   /** A 64-bit value that is only compared: lock owners, which the kernel scrambles. */
   opaque64(): bigint {
-    return this.#bytes.readBigUInt64LE(this.#advance(8))
+    return this.#view.getBigUint64(this.#advance(8), true)
   }
 
   skip(bytes: number): void {
@@ -60,12 +64,15 @@ export class MessageReader {
 
   /** A text ended by NUL. EILSEQ unless it is UTF-8. */
   text(): string {
-    const nul = this.#bytes.indexOf(0, this.#at)
-    if (nul < 0 || nul >= this.#end) throw new ProtocolError('EINVAL', 'a text has no end')
-    const bytes = this.#bytes.subarray(this.#at, nul)
+    const start = this.#at
+    let nul = start
+    let bits = 0
+    while (nul < this.#end && this.#bytes[nul] !== 0) bits |= this.#bytes[nul++] as number
+    if (nul === this.#end) throw new ProtocolError('EINVAL', 'a text has no end')
     this.#at = nul + 1
-    if (!isUtf8(bytes)) throw new ProtocolError('EILSEQ', 'a name is not valid UTF-8')
-    return bytes.toString()
+    if (bits > 127 && !isUtf8(this.#bytes.subarray(start, nul)))
+      throw new ProtocolError('EILSEQ', 'a name is not valid UTF-8')
+    return this.#bytes.toString(undefined, start, nul)
   }
 
   /** A name of one directory entry. */

@@ -15,8 +15,8 @@ export const DEVICE_PATH = '/dev/fuse'
 export const MESSAGE_BYTES_MAX = WRITE_BYTES_MAX + MESSAGE_EXTRA_BYTES
 
 export interface ReaderEvents {
-  /** One whole message, valid during the call only. */
-  onMessage(message: Buffer): void
+  /** One whole message, in the first `length` bytes if that is given; valid during the call only. */
+  onMessage(message: Buffer, length?: number): void
   /** No more messages come: the mount is gone (undefined), or the device failed. */
   onEnd(error: Error | undefined): void
 }

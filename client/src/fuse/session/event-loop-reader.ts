@@ -46,7 +46,7 @@ export class EventLoopReader implements MessageSource {
     handle.open(this.#fd)
     const buffer = Buffer.allocUnsafeSlow(this.#bytesMax)
     const callback = (length: number): boolean => {
-      this.#events.onMessage(buffer.subarray(0, length))
+      this.#events.onMessage(buffer, length)
       return !this.#isPaused
     }
     const options = { handle, readable: true, writable: false, onread: { buffer, callback } }

@@ -86,6 +86,8 @@ export class FuseSession {
   readonly ended: Promise<void>
   /** Resolves once the kernel and we agreed; rejects when we cannot. */
   readonly agreed: Promise<ReadonlySet<CapabilityName>>
+  /** Of the version that was agreed. */
+  minor = 0
   readonly #options: SessionOptions
   readonly #service: FuseService
   readonly #pending = new Map<number, Pending>()
@@ -112,7 +114,7 @@ export class FuseSession {
 
   start(): void {
     this.#options.device.start({
-      onMessage: message => this.#message(message),
+      onMessage: (message, length) => this.#message(message, length),
       onEnd: error => this.#end(error),
     })
   }
@@ -135,8 +137,8 @@ export class FuseSession {
     else this.#finish?.reject(error)
   }
 
-  #message(message: Buffer): void {
-    const header = decodeHeader(message)
+  #message(message: Buffer, length?: number): void {
+    const header = decodeHeader(message, length)
     if (header === undefined) {
       this.counters.malformed += 1
       return
@@ -262,6 +264,7 @@ export class FuseSession {
       return this.#write([encodeError(header.unique, errnoNumber('EPROTO'))])
     }
     this.#write([encodeInit(header.unique, result.answer)])
+    this.minor = result.answer.minor
     if (result.kind === 'agreed') this.#agree?.resolve(result.has)
   }
 }

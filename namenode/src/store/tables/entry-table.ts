@@ -160,7 +160,7 @@ export class EntryTable {
   insert(row: EntryRow): boolean {
     this.#onChange(row.parentId)
     this.#lastMissing = undefined
-    return this.#insert.run(fromRow(row)).changes === 1
+    return this.#insert.run(...fromRow(row)).changes === 1
   }
 
   /** Writes every attribute but place, id and kind. */
