@@ -66,3 +66,10 @@ t.test('a writer grows as needed, keeps what was written, and forgets from a pla
   for (let i = 1; i < 1000; i++) t.equal(reader.u32(), i)
   t.equal(reader.remaining, 0)
 })
+
+t.test('a guess changes nothing of what is read', async t => {
+  for (const guess of ['é', 'Ã©', 'ab', 'ac', '']) {
+    const reader = new Reader(Buffer.from([2, 0, 0xc3, 0xa9, 2, 0, 0x61, 0x62]))
+    t.same([reader.textLike(guess), reader.textLike(guess), reader.remaining], ['é', 'ab', 0])
+  }
+})

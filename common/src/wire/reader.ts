@@ -81,6 +81,21 @@ export class Reader {
     return text
   }
 
+  /** A text that is likely to be `guess`, which is answered then: no new string, and none to hash again. */
+  textLike(guess: string): string {
+    const start = this.#position
+    const length = this.u16()
+    const at = this.#take(length)
+    let isSame = length === guess.length
+    for (let i = 0; isSame && i < length; i++) {
+      const char = guess.charCodeAt(i)
+      isSame = char < 128 && this.#buffer[at + i] === char
+    }
+    if (isSame) return guess
+    this.#position = start
+    return this.text()
+  }
+
   /** A view of the message, not a copy: copy it to keep it. */
   bytes(): Buffer {
     const length = this.u32()

@@ -60,8 +60,8 @@ export function encodeCommand(writer: Writer, { operation, envelope, body }: Com
   }
 }
 
-/** Throws UNSUPPORTED for an entry of a newer program. */
-export function decodeCommand(bytes: Buffer): Command {
+/** Throws UNSUPPORTED for an entry of a newer program. Most come from who sent the one `before`. */
+export function decodeCommand(bytes: Buffer, before?: Envelope): Command {
   const reader = new Reader(bytes)
   const id = reader.u16()
   const operation = LOGGED_OPERATIONS.get(id)
@@ -71,18 +71,19 @@ export function decodeCommand(bytes: Buffer): Command {
       `the log holds command ${id}, which this program does not know: use a newer one`,
     )
   }
-  const user = reader.text()
+  const user = reader.textLike(before?.user ?? '')
   const who = reader.u8()
   const superuser = (who & WHO.superuser) !== 0
   const person = who & WHO.person ? personCodec.decode(reader) : undefined
   const groups: string[] = []
-  for (let left = reader.u16(); left > 0; left--) groups.push(reader.text())
+  for (let left = reader.u16(); left > 0; left--)
+    groups.push(reader.textLike(before?.groups[groups.length] ?? ''))
   const envelope = {
     user,
     superuser,
     person,
     groups,
-    clientId: reader.text(),
+    clientId: reader.textLike(before?.clientId ?? ''),
     sequence: reader.f64(),
     behind: reader.u32(),
     seconds: reader.f64(),

@@ -21,7 +21,7 @@ export function frameOf(entries: readonly [Entry, ...Entry[]]): EntryFrame {
   const [{ term, kind }] = entries
   const contents = entries.map(contentOf)
   const size = contents.reduce((sum, { length }) => sum + LENGTH_BYTES + length, FRAME_HEADER_BYTES)
-  const bytes = Buffer.alloc(size)
+  const bytes = Buffer.allocUnsafe(size).fill(0, 0, FRAME_HEADER_BYTES)
   let at = FRAME_HEADER_BYTES
   for (const content of contents) {
     at = bytes.writeUInt32LE(content.length, at)

@@ -3,25 +3,31 @@
  * difference that commands have touched, and at each check the checksums of one slice of rows, which in time
  * show every other one.
  */
+
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { StateCursor, StateDigest } from '@hopbine/common/protocol/replicas.ts'
 import { crc32c } from '@hopbine/common/wire/crc32c.ts'
+import { Writer } from '@hopbine/common/wire/writer.ts'
 import { checkState } from '../../operations/check-state.ts'
 import type { StateMachine } from '../../replica/state-machine.ts'
 import { type Slice, StateSlices } from '../../store/state-slices.ts'
 
 /** Digests of so many checks are kept; the oldest goes. */
 const KEPT_MAX = 256
+/** Answers are summed so many bytes at a time: the call costs more than the sum of one. */
+const SUM_BYTES = 16 * 1024
 
 export class StateDigests {
   readonly #slices: StateSlices
   readonly #kept = new Map<number, (StateDigest & Slice) | FsError>()
   #answers: number | undefined
+  readonly #unsummed = new Writer()
 
   constructor(machine: StateMachine) {
     this.#slices = new StateSlices(machine.state.db)
     machine.afterCommand = (index, { operation, body }, { payload }) => {
-      if (this.#answers !== undefined) this.#answers = crc32c(payload, this.#answers)
+      this.#unsummed.raw(payload)
+      if (operation === checkState || this.#unsummed.position >= SUM_BYTES) this.#sum()
       if (operation !== checkState) return
       // Totals, sessions and leases reach their rows with the commit.
       machine.commit()
@@ -36,6 +42,11 @@ export class StateDigests {
     const digest = this.#kept.get(index) ?? new FsError('UNAVAILABLE', 'it is behind, or has just started')
     if (digest instanceof FsError) throw digest
     return digest
+  }
+
+  #sum(): void {
+    if (this.#answers !== undefined) this.#answers = crc32c(this.#unsummed.view(), this.#answers)
+    this.#unsummed.reset()
   }
 
   #take(from: StateCursor): (StateDigest & Slice) | FsError {
