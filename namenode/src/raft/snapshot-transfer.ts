@@ -55,9 +55,9 @@ export interface TransferSettings {
 }
 
 export const DEFAULT_TRANSFER: TransferSettings = {
-  chunkBytes: 1024 * 1024,
-  // A window fits into one frame of the RPC.
-  windowBytes: 3 * 1024 * 1024,
+  chunkBytes: 128 * 1024,
+  // A window is one answer of the leader and one sync of the receiver: requests wait behind both.
+  windowBytes: 384 * 1024,
   repeatTicks: 20,
   giveUpTicks: 200,
 }

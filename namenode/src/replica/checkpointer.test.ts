@@ -1,10 +1,11 @@
 /** Checkpoints of a real database file, on a clock that the test moves. */
-import { copyFileSync } from 'node:fs'
+import fs, { copyFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { mkdir } from '@hopbine/common/protocol/metadata.ts'
 import Database from 'better-sqlite3'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { SegmentedLog } from '../log/segmented-log.ts'
 import type { WriteOperation } from '../operations/operation.ts'
 import { WRITE_OPERATIONS } from '../operations/registry.ts'
@@ -17,7 +18,7 @@ import { until } from '../testing/until.ts'
 import { Checkpointer } from './checkpointer.ts'
 import { Replica } from './replica.ts'
 
-t.test('a busy shard writes over its WAL, an idle one gives the space back', async t => {
+async function openShard(t: Test, onFatal = (error: Error): unknown => t.error(error)) {
   const path = join(t.testdir(), 'store.db')
   const time = new TestClock()
   const db = openDatabase(path, { cacheKiB: 1024 }, FIRST_STATE)
@@ -26,12 +27,17 @@ t.test('a busy shard writes over its WAL, an idle one gives the space back', asy
   const shared = {
     host: time.host,
     logger: makeLogger('test', 'silent'),
-    onFatal: (error: Error) => t.error(error),
+    onFatal,
   }
   const state = new Tx(db, { seconds: 10, bytes: 10_000 })
   const replica = new Replica({ ...shared, state, log, onApplied: () => undefined })
   await replica.beginTerm()
   const checkpointer = new Checkpointer({ ...shared, replica, path })
+  return { path, time, db, replica, checkpointer }
+}
+
+t.test('a busy shard writes over its WAL, an idle one gives the space back', async t => {
+  const { path, time, db, replica, checkpointer } = await openShard(t)
   const sizes = new Set<number>()
   for (let id = 2000; id < 2003; id++) {
     time.advance(30_000)
@@ -53,5 +59,20 @@ t.test('a busy shard writes over its WAL, an idle one gives the space back', asy
   time.advance(30_500)
   await until('the WAL is empty', () => checkpointer.walBytes === 0)
   t.ok(await checkpointer.stop())
+  db.close()
+})
+
+t.test('a failed fsync of the store is fatal, and no log is given up for it', async t => {
+  const fatal = Promise.withResolvers<Error>()
+  const { time, db, checkpointer } = await openShard(t, fatal.resolve)
+  const failure = Object.assign(new Error('EIO'), { code: 'EIO', syscall: 'fdatasync' })
+  const calls = t.capture(fs, 'fdatasync', (_fd: number, done: (error: Error) => void) => done(failure))
+  syncBuiltinESMExports()
+  time.advance(30_500)
+  t.equal(await fatal.promise, failure)
+  calls.restore()
+  syncBuiltinESMExports()
+  t.notOk(await checkpointer.stop(), 'a later fsync that succeeds proves nothing')
+  t.equal(checkpointer.durableIndex, 0)
   db.close()
 })

@@ -3,6 +3,7 @@
  * transactions, the replica's own connection copies the small rest and starts the WAL over. Only what such a
  * synced checkpoint holds may be cut from the log.
  */
+
 import { closeSync, fdatasync, openSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
 import type { Host } from '@hopbine/common/base/host.ts'
@@ -10,6 +11,7 @@ import type { Logger } from '@hopbine/common/base/log.ts'
 import Database from 'better-sqlite3'
 import { Piscina } from 'piscina'
 import type { DiskTask, StoreCopy } from './disk-work.ts'
+import { fillInSteps } from './large-files.ts'
 import type { Replica } from './replica.ts'
 
 /** WAL size that starts a checkpoint, in bytes. */
@@ -45,7 +47,10 @@ export class Checkpointer {
   readonly #replica: Replica
   readonly #path: string
   readonly #logger: Logger
-  readonly #pool: Piscina
+  readonly #pool = diskWorker()
+  /** Apart, since its thread gives up its priority for good. */
+  readonly #copyPool = diskWorker()
+  readonly #pageBytes: number
   readonly #host: Host
   readonly #onFatal: (error: Error) => void
   /** Asks how full the WAL is, which the replica's connection cannot within a transaction. */
@@ -69,13 +74,7 @@ export class Checkpointer {
     this.#onFatal = onFatal
     this.#gauge = new Database(path)
     this.#descriptor = openSync(path, 'r')
-    this.#pool = new Piscina({
-      filename: new URL('./disk-work.ts', import.meta.url).href,
-      name: 'runDiskTask',
-      minThreads: 0,
-      maxThreads: 1,
-      idleTimeout: WORKER_IDLE_MS,
-    })
+    this.#pageBytes = this.#gauge.pragma('page_size', { simple: true }) as number
     this.#lastMs = host.clock.monotonicMs()
     // Opening replayed and committed; until the first checkpoint only the log vouches for it.
     this.durableIndex = 0
@@ -98,7 +97,7 @@ export class Checkpointer {
     const task: DiskTask = { kind: 'copy', path: this.#path, target }
     this.#copies += 1
     try {
-      return await this.#pool.run(task)
+      return await fillInSteps(target, () => this.#copyPool.run(task))
     } finally {
       this.#copies -= 1
     }
@@ -108,7 +107,7 @@ export class Checkpointer {
   async stop(): Promise<boolean> {
     this.#cancel()
     await this.#running
-    await this.#pool.destroy()
+    await Promise.all([this.#pool.destroy(), this.#copyPool.destroy()])
     const isSmall = !this.#hasFailed && this.#measure().restBytes <= WAL_STOP_BYTES
     this.#gauge.close()
     if (isSmall) this.#finish('TRUNCATE')
@@ -119,8 +118,7 @@ export class Checkpointer {
   /** How much of the WAL is in use, and how much of that the database file lacks. */
   #measure(): { usedBytes: number; restBytes: number } {
     const [{ log, checkpointed }] = this.#gauge.pragma('wal_checkpoint(NOOP)') as [CheckpointResult]
-    const pageBytes = this.#gauge.pragma('page_size', { simple: true }) as number
-    return { usedBytes: log * pageBytes, restBytes: (log - checkpointed) * pageBytes }
+    return { usedBytes: log * this.#pageBytes, restBytes: (log - checkpointed) * this.#pageBytes }
   }
 
   /** Copies what is left, and blocks for that; the log before it may go then. */
@@ -137,7 +135,8 @@ export class Checkpointer {
     const { appliedIndex } = this.#replica.machine
     const isIdle = appliedIndex === this.#lookedAtIndex
     this.#lookedAtIndex = appliedIndex
-    if (this.isRunning || this.#hasFailed || this.walBytes === 0) return
+    // A copy keeps the WAL as it is.
+    if (this.isRunning || this.#copies > 0 || this.#hasFailed || this.walBytes === 0) return
     const { usedBytes, restBytes } = this.#measure()
     const isFull = usedBytes >= WAL_START_BYTES && restBytes > 0
     if (!isFull && this.#host.clock.monotonicMs() - this.#lastMs <= QUIET_MS) return
@@ -169,4 +168,14 @@ export class Checkpointer {
     this.#hasFailed = error.syscall === 'fdatasync' || error.code === 'SQLITE_IOERR_FSYNC'
     if (this.#hasFailed) this.#onFatal(error)
   }
+}
+
+function diskWorker(): Piscina {
+  return new Piscina({
+    filename: new URL('./disk-work.ts', import.meta.url).href,
+    name: 'runDiskTask',
+    minThreads: 0,
+    maxThreads: 1,
+    idleTimeout: WORKER_IDLE_MS,
+  })
 }

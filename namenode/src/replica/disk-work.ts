@@ -2,9 +2,14 @@
  * Runs in a worker thread: the slow disk work on a shard's database, with a connection of its own. It never
  * writes rows.
  */
+
 import { createReadStream, statSync } from 'node:fs'
+import { getPriority, setPriority } from 'node:os'
 import { crc32c } from '@hopbine/common/wire/crc32c.ts'
 import Database from 'better-sqlite3'
+
+/** A tenth of a core where requests want all of it: with less, the WAL would grow for too long. */
+const COPY_NICENESS = 10
 
 export type DiskTask =
   /** Copies committed pages from the WAL into the database file without stopping readers or the writer. */
@@ -30,8 +35,11 @@ export async function runDiskTask(task: DiskTask): Promise<StoreCopy | undefined
   return task.kind === 'copy' ? describeCopy(task.target) : undefined
 }
 
-/** No copy outlives this process, and one fsync of it all would keep the log waiting for the disk. */
+/** The caller syncs it as it grows, so little of it may wait in a cache. */
 function copy(db: Database.Database, target: string): void {
+  // Only Linux gives each thread a niceness of its own.
+  if (process.platform === 'linux') setPriority(Math.max(getPriority(), COPY_NICENESS))
+  db.pragma('cache_size = -1024')
   db.pragma('synchronous = OFF')
   db.prepare('VACUUM INTO ?').run(target)
   db.pragma('synchronous = NORMAL')

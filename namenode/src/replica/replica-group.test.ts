@@ -49,6 +49,7 @@ class ReplicaGroup {
       log,
       logger: makeLogger('test', 'silent'),
       onFatal: error => this.fatal.push(error),
+      keptLogBytes: 256 * 1024,
       onApplied: () => undefined,
       group: { self: id, voters: VOTERS, send: message => this.#send(message) },
     })
@@ -208,4 +209,20 @@ t.test('a follower that missed more entries than one turn sends catches up', asy
   t.equal(made, 1600)
   t.same(group.fatal.map(String), [])
   t.equal(new Set(group.hashes()).size, 1)
+})
+
+t.test('more of the log is kept while a snapshot is on its way', async t => {
+  const group = new ReplicaGroup()
+  await group.open()
+  const { replica } = await group.leader()
+  for (let sequence = 1; replica.log.bytes < 6 * replica.log.segmentBytes; sequence++) {
+    replica.propose(mkdirCommand('/a'.repeat(25_000), sequence), () => undefined, t.error)
+    await group.tick(1)
+  }
+  replica.keepMoreLog(100)
+  for (const segments of [4, 1]) {
+    replica.cutLog(replica.machine.appliedIndex)
+    t.equal(replica.log.bytes, segments * replica.log.segmentBytes)
+    await group.tick(3)
+  }
 })

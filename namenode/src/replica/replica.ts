@@ -31,6 +31,8 @@ const FOLLOWER_COMMIT_MS = 1_000
 /** Commands waiting for their commit; more are refused with BUSY. */
 const PENDING_MAX = 65_536
 const GROUP_LOG_BYTES = 1024 * 1024 * 1024
+/** So many times as much is kept while a snapshot is on its way. */
+const SNAPSHOT_LOG_FACTOR = 4
 /** Bytes of entries that are read at once to be applied. */
 const APPLY_BYTES = 1024 * 1024
 /** Bytes of such commands; more are refused with BUSY. */
@@ -72,8 +74,10 @@ export class Replica {
   readonly #consensus: RaftConsensus
   #pending: Pending[] = []
   #cancelCommit: (() => void) | undefined
+  #lastEnvelope: Envelope | undefined
   #stopped = false
   #isRetired = false
+  #moreLogUntilMs = 0
   /** Goes on while the machine sleeps, as leases and bounds of staleness need it. */
   readonly clock: LeaseClock
   /** Starts a measurement and returns what ends it. One proposal at a time is measured. */
@@ -226,8 +230,14 @@ export class Replica {
    */
   cutLog(index: number): void {
     const { group, keptLogBytes = GROUP_LOG_BYTES } = this.#options
-    this.log.removeThrough(index, group === undefined ? 0 : keptLogBytes)
+    const factor = this.clock.nowMs < this.#moreLogUntilMs ? SNAPSHOT_LOG_FACTOR : 1
+    this.log.removeThrough(index, group === undefined ? 0 : keptLogBytes * factor)
     if (group !== undefined) this.#consensus.compact(this.log.base.firstIndex)
+  }
+
+  /** For so many milliseconds: a snapshot is useless once the log behind it is gone. */
+  keepMoreLog(ms: number): void {
+    this.#moreLogUntilMs = this.clock.nowMs + ms
   }
 
   /** Commits the open SQLite transaction now. */
@@ -293,7 +303,11 @@ export class Replica {
   #applyStored({ index, term, isConfiguration, bytes }: LogEntry): void {
     if (isConfiguration) this.machine.applyConfiguration(index, term, bytes)
     else if (bytes.length === 0) this.machine.applyNothing(index, term)
-    else this.machine.apply(index, term, decodeCommand(bytes))
+    else {
+      const command = decodeCommand(bytes, this.#lastEnvelope)
+      this.#lastEnvelope = command.envelope
+      this.machine.apply(index, term, command)
+    }
   }
 
   #commitByTime(): void {

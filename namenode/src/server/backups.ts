@@ -2,13 +2,16 @@
  * Copies of the store that operators download piece by piece. A copy nobody asks about is removed after a
  * while.
  */
+
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Timers } from '@hopbine/common/base/host.ts'
+import type { Logger } from '@hopbine/common/base/log.ts'
 import type { Checkpointer } from '../replica/checkpointer.ts'
+import { removeInSteps } from '../replica/large-files.ts'
 
 /** Copies at a time; more: BUSY. */
 const BACKUPS_MAX = 2
@@ -25,10 +28,12 @@ export class Backups {
   /** Emptied at each start; images for other members lie here too. */
   readonly folder: string
   readonly #checkpointer: Checkpointer
+  readonly #logger: Logger
   readonly #timers: Timers
   readonly #backups = new Map<string, Backup>()
 
-  constructor(folder: string, checkpointer: Checkpointer, timers: Timers) {
+  constructor(folder: string, checkpointer: Checkpointer, timers: Timers, logger: Logger) {
+    this.#logger = logger
     this.folder = folder
     this.#checkpointer = checkpointer
     this.#timers = timers
@@ -70,7 +75,9 @@ export class Backups {
     if (backup === undefined) return
     backup.cancel()
     this.#backups.delete(backupId)
-    rmSync(backup.path, { force: true })
+    removeInSteps(backup.path).catch(({ message }: Error) =>
+      this.#logger.warn({ message }, 'backup-not-removed'),
+    )
   }
 
   #keep(backupId: string): Backup {

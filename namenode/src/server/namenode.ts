@@ -123,7 +123,7 @@ async function startLocked(
   const serves = (): boolean => running?.door.leading !== undefined
   const foundation: Foundation = {
     ...{ host, logger, replica, checkpointer, token, credentials, folder },
-    backups: new Backups(join(folder, 'backups'), checkpointer, host.timers),
+    backups: new Backups(join(folder, 'backups'), checkpointer, host.timers, logger),
     metrics: new Metrics(),
     members: member?.members,
     snapshots: member?.snapshots,

@@ -3,8 +3,10 @@
  * its own, into a staging file. A broken connection or a restart goes on where that file ends. Newcomers,
  * members that the log has left behind and members of a restored group all come this way.
  */
+
 import { mkdirSync, rmSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import type { TlsDialer } from '@hopbine/common/pki/credentials.ts'
@@ -35,6 +37,8 @@ export interface SnapshotFetchOptions {
 
 /** How long a leader is looked for, in milliseconds. */
 const RETRY_MS = 60_000
+/** The leader's event loop, and the disks at both ends, also serve requests. */
+const BYTES_PER_SECOND_MAX = 32 * 1024 * 1024
 /** Images with a wrong checksum in a row; then the fetch fails. */
 const DAMAGED_MAX = 3
 
@@ -106,9 +110,12 @@ export class SnapshotFetch {
     for (;;) {
       const { term = 0, number = 0 } = receiving.offer ?? {}
       const offset = receiving.offer === undefined ? 0 : receiving.progressOf(receiving.offer).offset
+      const beganMs = performance.now()
       const window = await client.call(pullSnapshot, { member: members.self, term, number, offset })
       await this.#store(receiving, window)
       if (receiving.isComplete) return window.offer
+      const bytes = window.chunks.reduce((sum, { data }) => sum + data.length, 0)
+      await sleep(Math.max(0, beganMs + (bytes / BYTES_PER_SECOND_MAX) * 1000 - performance.now()))
     }
   }
 

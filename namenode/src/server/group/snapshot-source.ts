@@ -2,7 +2,8 @@
  * The leader's side of a snapshot transfer: one image of the store for each member that asks, kept while it
  * goes on asking. Images end with the leadership, since they are numbered within its term.
  */
-import { mkdir, open, rm } from 'node:fs/promises'
+
+import { mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { pullSnapshot } from '@hopbine/common/protocol/members.ts'
@@ -10,6 +11,7 @@ import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import { wireConfiguration } from '../../cluster/wire-message.ts'
 import type { MemberId } from '../../raft/messages.ts'
 import { type SnapshotOffer, SnapshotSending } from '../../raft/snapshot-transfer.ts'
+import { removeInSteps } from '../../replica/large-files.ts'
 import { requireSnapshotRoom } from '../disk-space.ts'
 import type { Foundation } from '../parts.ts'
 
@@ -48,6 +50,7 @@ export class SnapshotSource {
       throw new FsError('NOT_FOUND', `the group has no member ${member}: empty its folder and join again`)
     }
     if (pull.offset < 0) throw new FsError('INVALID_ARGUMENT', `offset ${pull.offset}`)
+    this.#foundation.replica.keepMoreLog(FORGET_MS)
     const image = this.#images.get(member) ?? this.#begin(member)
     try {
       const offer = await image.offer
@@ -108,7 +111,7 @@ export class SnapshotSource {
     image.cancel()
     if (this.#images.get(member) === image) this.#images.delete(member)
     Promise.allSettled([image.offer])
-      .then(() => rm(image.path, { force: true }))
+      .then(() => removeInSteps(image.path))
       .catch(({ message }: Error) => this.#foundation.logger.warn({ message }, 'image-not-removed'))
   }
 }
