@@ -34,6 +34,7 @@ type Window = ResponseOf<typeof pullSnapshot>
 export class SnapshotSource {
   readonly #foundation: Foundation
   readonly #images = new Map<MemberId, Image>()
+  readonly #removals = new Set<Promise<void>>()
   readonly #term: number
   #lastNumber = 0
   /** Images that do not take their room on the disk yet. */
@@ -50,10 +51,10 @@ export class SnapshotSource {
       throw new FsError('NOT_FOUND', `the group has no member ${member}: empty its folder and join again`)
     }
     if (pull.offset < 0) throw new FsError('INVALID_ARGUMENT', `offset ${pull.offset}`)
-    this.#foundation.replica.keepMoreLog(FORGET_MS)
     const image = this.#images.get(member) ?? this.#begin(member)
     try {
       const offer = await image.offer
+      this.#foundation.replica.keepMoreLog(FORGET_MS)
       const goesOn = pull.term === offer.term && pull.number === offer.number
       const isDone = goesOn && pull.offset === offer.bytes
       // Who starts over had trouble with this image; and one that the log has left behind leads nowhere.
@@ -93,6 +94,7 @@ export class SnapshotSource {
     const from = replica.leader
     const figure = (name: string): number => replica.state.db.pragma(name, { simple: true }) as number
     const storeBytes = (figure('page_count') - figure('freelist_count')) * figure('page_size')
+    await Promise.all(this.#removals)
     await requireSnapshotRoom(folder, storeBytes * this.#unwritten, from)
     await mkdir(backups.folder, { recursive: true })
     const { index, bytes, crc } = await checkpointer.copyTo(path)
@@ -109,10 +111,13 @@ export class SnapshotSource {
 
   #drop(member: MemberId, image: Image): void {
     image.cancel()
-    if (this.#images.get(member) === image) this.#images.delete(member)
-    Promise.allSettled([image.offer])
+    if (this.#images.get(member) !== image) return
+    this.#images.delete(member)
+    const removal = Promise.allSettled([image.offer])
       .then(() => removeInSteps(image.path))
       .catch(({ message }: Error) => this.#foundation.logger.warn({ message }, 'image-not-removed'))
+      .finally(() => this.#removals.delete(removal))
+    this.#removals.add(removal)
   }
 }
 
