@@ -211,7 +211,11 @@ export class LeaseKeeper {
 
   /** Nothing in the queue is waited for. A namenode of an older version gives blocks to open files only. */
   async reserveBlock(inode: LocalInode, options: RequestOptions): Promise<void> {
-    const request = { inodeId: inode.id, replication: inode.status.replication }
+    const request = {
+      queueId: this.#parts.tenure.queueId,
+      inodeId: inode.id,
+      replication: inode.status.replication,
+    }
     try {
       const { block } = await this.#parts.rpc.call(reserveFirstBlock, request, options)
       inode.firstBlock = { ...block, capability: Buffer.from(block.capability) }

@@ -173,14 +173,14 @@ export const writeInline = method(
 
 /**
  * A block for a new file that may still be in a queue. It becomes the file's with the first extent that names
- * it, and is given up if the file is closed at the namenode without one, or after 30 days. Superusers only.
+ * it, and is given up when file or queue is closed without one, or after 30 days. Superusers only.
  */
 export const reserveFirstBlock = method(
   300,
   'reserveFirstBlock',
   'write',
   4,
-  record({ inodeId: int, replication: u16 }),
+  record({ queueId: text, inodeId: int, replication: u16 }),
   record({ block: locatedBlock }),
 )
 

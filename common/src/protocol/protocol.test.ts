@@ -190,7 +190,7 @@ const KNOWN: Record<string, string> = {
   applyQueue: '287ffcca523f',
   closeQueue: '00763aa52eac',
   attachQueue: 'ea3dfe4dc0ac',
-  reserveFirstBlock: '1ca8765238ab',
+  reserveFirstBlock: 'cd3557da1973',
   appendExtent: '375b859791cd',
   releaseDirectory: 'e632bdbf6802',
   writeInline: '501a56bbdb2a',

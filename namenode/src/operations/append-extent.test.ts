@@ -13,12 +13,16 @@ function openReserved() {
   queue.acquire(top)
   const [file, other] = [queue.create(top, 'f', ''), queue.create(top, 'other', '')]
   const { inodeId } = file
-  const { blockId } = operator.write(reserveFirstBlock, { inodeId, replication: 1 }).block
+  const { blockId } = operator.write(reserveFirstBlock, {
+    queueId: queue.queueId,
+    inodeId,
+    replication: 1,
+  }).block
   queue.apply(file, other)
   const extentAt = (offset: number) => ({ offset, length: 100, blockId, blockOffset: offset })
   const extend = (offset: number, id = inodeId) =>
     queue.send([queued(appendExtent, { inodeId: id, extent: extentAt(offset) })])
-  return { shard, operator, inodeId, otherId: other.inodeId, blockId, extentAt, extend }
+  return { shard, operator, queue, inodeId, otherId: other.inodeId, blockId, extentAt, extend }
 }
 
 t.test('a file grows into the block that was reserved for it', async t => {
@@ -44,8 +48,9 @@ for (const isUsed of [true, false]) {
   t.test(
     `a file that is opened at the namenode ${isUsed ? 'takes its block' : 'gives an unused block up'}`,
     async t => {
-      const { shard, operator, inodeId, blockId, extentAt } = openReserved()
+      const { shard, operator, queue, inodeId, blockId, extentAt } = openReserved()
       operator.write(append, { path: '/top/f' })
+      queue.close()
       operator.write(complete, { inodeId, extents: isUsed ? [extentAt(0)] : [], size: 100 })
       t.equal(
         shard.state.tombstones.get(blockId)?.since,
@@ -57,8 +62,18 @@ for (const isUsed of [true, false]) {
 }
 
 t.test('only superusers reserve', async t => {
-  const { shard, inodeId } = openReserved()
-  t.throws(() => shard.as('eve').write(reserveFirstBlock, { inodeId, replication: 1 }), {
-    code: 'NOT_PERMITTED',
-  })
+  const { shard, queue, inodeId } = openReserved()
+  t.throws(
+    () => shard.as('eve').write(reserveFirstBlock, { queueId: queue.queueId, inodeId, replication: 1 }),
+    {
+      code: 'NOT_PERMITTED',
+    },
+  )
+})
+
+t.test('what a mount wrote and never handed in goes with its queue', async t => {
+  const { shard, queue, blockId } = openReserved()
+  queue.close()
+  t.equal(shard.state.tombstones.get(blockId)?.since, shard.time.host.clock.wall().seconds)
+  shard.verify()
 })

@@ -90,6 +90,7 @@ function addWhatCameLater(db: Db): void {
     CREATE TABLE IF NOT EXISTS leader_note (note TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS reserved_block (
       block_id INTEGER PRIMARY KEY REFERENCES tombstone (block_id) ON DELETE CASCADE,
+      queue_id TEXT NOT NULL,
       inode_id INTEGER NOT NULL -- of a file that need not be here yet
     ) STRICT;
     CREATE INDEX IF NOT EXISTS reserved_block_by_inode ON reserved_block (inode_id);

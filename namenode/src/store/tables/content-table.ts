@@ -246,6 +246,7 @@ export class TombstoneTable {
   readonly #confirm
   readonly #reserve
   readonly #reserved
+  readonly #reservedBy
   readonly #delete
   readonly #count
 
@@ -258,7 +259,10 @@ export class TombstoneTable {
       `SELECT block_id AS blockId, since, confirmed FROM tombstone
        WHERE block_id > ? AND since <= ? ORDER BY block_id LIMIT +?`,
     )
-    this.#reserve = db.prepare('INSERT INTO reserved_block VALUES (?, ?)')
+    this.#reserve = db.prepare('INSERT INTO reserved_block VALUES (?, ?, ?)')
+    this.#reservedBy = db.prepare<[string], { blockId: number; inodeId: number }>(
+      'SELECT block_id AS blockId, inode_id AS inodeId FROM reserved_block WHERE queue_id = ? ORDER BY 1',
+    )
     this.#reserved = db
       .prepare<[number, number], number>(
         `SELECT block_id FROM reserved_block JOIN tombstone USING (block_id)
@@ -284,8 +288,12 @@ export class TombstoneTable {
   }
 
   /** Until its tombstone begins, that file may take the block. */
-  reserveFor(blockId: number, inodeId: number): void {
-    this.#reserve.run(blockId, inodeId)
+  reserveFor(blockId: number, queueId: string, inodeId: number): void {
+    this.#reserve.run(blockId, queueId, inodeId)
+  }
+
+  reservedBy(queueId: string): { blockId: number; inodeId: number }[] {
+    return this.#reservedBy.all(queueId)
   }
 
   reservedFor(inodeId: number, nowSeconds: number): number[] {
