@@ -5,7 +5,7 @@ import * as fs from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { fsck } from '@hopbine/common/protocol/cluster.ts'
-import { stat } from '@hopbine/common/protocol/metadata.ts'
+import { setQuota, stat } from '@hopbine/common/protocol/metadata.ts'
 import t, { type Test } from 'tap'
 import { ProcessCluster } from '../cluster/processes.ts'
 import { requireMounting } from '../testing/require-mounting.ts'
@@ -184,4 +184,18 @@ t.test('a daemon that is killed has nothing open once its session has ended', as
   await killed.mount()
   await untilGone(t, ino)
   await killed.remove()
+})
+
+t.test('what a close could not save is saved by the next', async t => {
+  await fs.mkdir(a.path('tight'))
+  const quota = (bytes: number) => operator.call(setQuota, { path: '/tight', bytes })
+  await quota(1000)
+  const bytes = Buffer.alloc(200_000, 'x')
+  const file = await fs.open(a.path('tight', 'f'), 'w')
+  await file.write(bytes)
+  // A child closes its copy of the descriptor, which the quota refuses.
+  await run('true')
+  await quota(10 * LARGE)
+  await file.close()
+  t.ok(bytes.equals(await fs.readFile(b.path('tight', 'f'))))
 })

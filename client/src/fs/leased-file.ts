@@ -101,7 +101,15 @@ export class LeasedFile {
   async complete(extents: ExtentList, call: LeaseCall): Promise<FileStatus> {
     while (extents.length > EXTENTS_PER_BATCH) await this.#commitBatch(extents, call)
     const batch = extents.take(EXTENTS_PER_BATCH)
-    return this.#complete({ inodeId: this.inodeId, extents: batch, size: this.#sizeWith(batch) }, call)
+    try {
+      return await this.#complete(
+        { inodeId: this.inodeId, extents: batch, size: this.#sizeWith(batch) },
+        call,
+      )
+    } catch (error) {
+      extents.restore(batch)
+      throw error
+    }
   }
 
   /** Cuts the file or grows it by a hole; the lease stays. */
