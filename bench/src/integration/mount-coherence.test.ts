@@ -318,8 +318,8 @@ inBothWays(
     fs.mkdirSync(a.path('race'))
     const startedMs = performance.now()
     // Killed daemons fail every call that hangs, so that the test ends.
-    const watchdog = setTimeout(() => void Promise.all([a.crash(), b.crash()]), RACE_MS_MAX)
-    const expected = new Set(['ENOENT', 'EEXIST', 'ESTALE', 'EBUSY'])
+    const watchdog = setTimeout(() => void Promise.all([a.crash(), b.crash()]), RACE_MS_MAX).unref()
+    const expected = new Set(['ENOENT', 'EEXIST', 'EBUSY'])
     const attempt = async (work: Promise<unknown>): Promise<void> => {
       try {
         await work

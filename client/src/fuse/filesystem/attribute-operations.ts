@@ -1,4 +1,5 @@
 /** Operations on attributes: reading and setting them, and the room of the filesystem. */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { NAME_BYTES_MAX } from '@hopbine/common/base/limits.ts'
 import { access, chmod, chown, stat, statfs, truncate, utimes } from '@hopbine/common/protocol/metadata.ts'
@@ -9,6 +10,7 @@ import { SETATTR } from '../protocol/constants.ts'
 import { encodeAttributes, encodeRoom } from '../protocol/encode.ts'
 import type { KernelTime, RequestHeader, RequestOf } from '../protocol/request.ts'
 import type { Reply } from '../session/session.ts'
+import { inodeCaller } from './inode-caller.ts'
 import type { Stamp } from './kernel-cache.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
@@ -22,7 +24,16 @@ const ROOM_BLOCK_BYTES = 4096
 export function getAttributes(context: MountContext, request: RequestOf<'getattr'>): Reply | Promise<Reply> {
   const { header } = request
   const stamp = context.parts.cache.stamp()
-  return after(currentStatus(context, header.nodeId), status =>
+  const link = context.secondTries.linkOf(header)
+  const asked = currentStatus(context, header.nodeId)
+  const known =
+    link === undefined
+      ? asked
+      : Promise.resolve(asked).catch((error: unknown) => {
+          if (!isFsError(error, 'STALE')) throw error
+          return { ...link, nlink: 0 }
+        })
+  return after(known, status =>
     after(renewPages(context, request, status), () => attributesReply(context, header.unique, status, stamp)),
   )
 }
@@ -57,7 +68,7 @@ export function setAttributes(context: MountContext, request: RequestOf<'setattr
   const { header } = request
   const stamp = context.parts.cache.stamp()
   const file = context.parts.nodes.openFile(context.parts.nodes.inodeOf(header.nodeId))
-  const caller = callerFor(context, header, file)
+  const caller = inodeCaller(context, header)
   const path = context.path(header.nodeId)
   const setting: Setting = { context, request, caller, path, file, status: undefined }
   return after(takeSteps(setting, 0), () =>
@@ -209,29 +220,6 @@ function timesOf(
   const mtime = pick(SETATTR.mtime, SETATTR.mtimeNow, body.mtime)
   if (atime === undefined && mtime === undefined) return undefined
   return { ...(atime === undefined ? {} : { atime }), ...(mtime === undefined ? {} : { mtime }) }
-}
-
-/**
- * An open file without a name can be reached by mounts alone, and the kernel has asked who owns it. One whose
- * name went elsewhere shows when it cannot be reached.
- */
-function callerFor(context: MountContext, header: RequestHeader, file: OpenFile | undefined): RpcCaller {
-  const { rpc } = context.parts
-  const caller = context.as(header)
-  if (file === undefined || caller === rpc) return caller
-  if (file.isOrphan) return rpc
-  return {
-    async call(method, request, options) {
-      try {
-        return await caller.call(method, request, options)
-      } catch (error) {
-        if (!isFsError(error, 'ACCESS_DENIED')) throw error
-        const { nlink } = await currentStatus(context, header.nodeId)
-        if (nlink > 0) throw error
-        return rpc.call(method, request, options)
-      }
-    },
-  }
 }
 
 function currentStatus(context: MountContext, nodeId: number): WireStatus | Promise<WireStatus> {

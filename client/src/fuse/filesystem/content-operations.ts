@@ -69,7 +69,8 @@ async function writeInTurn(context: MountContext, { header, body }: RequestOf<'w
     const { mode, group } = file
     file.mode = (await withoutPrivileges(context, header, { mode, group, kind: KIND.file }))?.mode ?? mode
   }
-  if (file.mayHaveCapabilities) await dropCapabilities(context, file)
+  if (file.mayHaveCapabilities && (body.writeFlags & WRITE_FLAG.fromCache) === 0)
+    await dropCapabilities(context, file)
   file.isAccessDue = true
   await context.writeMemory.room()
   if (isAppending) await file.append(data)

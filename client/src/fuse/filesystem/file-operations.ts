@@ -4,7 +4,7 @@ import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { access, create, IF_EXISTS, stat } from '@hopbine/common/protocol/metadata.ts'
 import { FLAG, KIND, type FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
-import { EXECUTE, MODE_BITS, READ, WRITE } from '@hopbine/common/rules/permission.ts'
+import { EXECUTE, grants, MODE_BITS, READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { FileMap } from '../../fs/file-map.ts'
 import { LeasedFile } from '../../fs/leased-file.ts'
 import { OPEN_FLAG, OPEN_KILL_PRIVILEGES } from '../protocol/constants.ts'
@@ -33,12 +33,16 @@ const O_APPEND = 0o2000
 const O_DIRECT = 0o40000
 /** The kernel's own: the file is opened to be executed. */
 const FOR_EXECUTION = 0o40
+/** Times that a name may be there for a create and gone for the open after it. */
+const CREATE_TRIES_MAX = 64
 /** From 7.39 (Linux 6.6) on, a direct write drops the pages that other descriptors have of its range. */
 const DIRECT_WRITES_DROP_PAGES_MINOR = 39
 
 export function openFile(context: MountContext, request: RequestOf<'open'>): Reply | Promise<Reply> {
   const inodeId = context.parts.nodes.inodeOf(request.header.nodeId)
-  return openHere(context, request) ?? whileDeclared(context, inodeId, () => openDeclared(context, request))
+  return (
+    openHere(context, request) ?? context.removals.whileOpening(inodeId, () => openDeclared(context, request))
+  )
 }
 
 /** A small file of a leased directory is opened for reading at once; undefined: nothing has happened. */
@@ -46,7 +50,7 @@ function openHere(context: MountContext, { header, body }: RequestOf<'open'>): R
   const { flags, openFlags } = body
   const { session, cache, leases } = context.parts
   const isPlain = (flags & (O_ACCESS_MODE | O_TRUNC | FOR_EXECUTION)) === O_RDONLY && openFlags === 0
-  if (leases === undefined || !isPlain) return undefined
+  if (leases === undefined || !isPlain || context.removals.isGoing(header.nodeId)) return undefined
   const stamp = cache.stamp()
   const map = FileMap.openNow(session, context.as(header), context.path(header.nodeId))
   if (map === undefined) return undefined
@@ -63,17 +67,6 @@ function openReply(context: MountContext, header: RequestHeader, row: FileHandle
   if (isReadFromPages && row.file.isAccessDue) noteRead(context, row.file)
   const message = encodeOpen(header.unique, handle, caching | closingFlags(context, row))
   return { parts: [message], undo: () => void dropHandle(context, handle) }
-}
-
-/** The namenode hears that an inode is going to be open before it is asked, so that it stays from then on. */
-async function whileDeclared<T>(context: MountContext, inodeId: number, work: () => Promise<T>): Promise<T> {
-  const { openInodes } = context.parts
-  openInodes.open(inodeId)
-  try {
-    return await work()
-  } finally {
-    openInodes.close(inodeId)
-  }
 }
 
 async function openDeclared(context: MountContext, { header, body }: RequestOf<'open'>): Promise<Reply> {
@@ -98,8 +91,10 @@ async function openDeclared(context: MountContext, { header, body }: RequestOf<'
 
 export function createFile(
   context: MountContext,
-  { header, body }: RequestOf<'create'>,
+  asked: RequestOf<'create'>,
+  tries = 1,
 ): Reply | Promise<Reply> {
+  const { header, body } = asked
   const stamp = context.parts.cache.stamp()
   const path = context.child(header.nodeId, body.name)
   const request = {
@@ -115,16 +110,15 @@ export function createFile(
   const { flags } = body
   const missed = (error: unknown): Promise<Reply> => {
     if (!isFsError(error, 'ALREADY_EXISTS') || flags & O_EXCL) throw error
-    return openExisting(context, header, path, flags)
-  }
-  if ((flags & O_ACCESS_MODE) === O_RDONLY) {
-    const whole = { ...request, inline: new Uint8Array(0) }
-    const made = context.as(header).call(create, whole)
-    return made.then(({ status }) => created(context, header, { status, stamp }, flags), missed)
+    return openExisting(context, header, path, flags).catch((later: unknown) => {
+      const isGone = isFsError(later, 'STALE') || isFsError(later, 'NOT_FOUND')
+      if (!isGone || tries === CREATE_TRIES_MAX) throw later
+      return createFile(context, asked, tries + 1)
+    })
   }
   let known: { readonly status: WireStatus } | undefined
   try {
-    known = context.as(header).tryLocal?.(create, request)
+    if ((flags & O_ACCESS_MODE) !== O_RDONLY) known = context.as(header).tryLocal?.(create, request)
   } catch (error) {
     return missed(error)
   }
@@ -153,11 +147,13 @@ async function created(
   header: RequestHeader,
   { status, stamp }: { readonly status: WireStatus; readonly stamp: Stamp },
   flags: number,
-  lease?: LeasedFile,
+  lease: LeasedFile,
 ): Promise<Reply> {
   const row = takeHandle(context, status, flags)
   try {
-    if (lease !== undefined) await row.file.adopt(lease)
+    await row.file.adopt(lease)
+    // The lease has kept it from being removed before it counted as open.
+    if (!row.isWritable) await row.file.settle()
   } catch (error) {
     await letGo(context, row)
     throw error
@@ -184,19 +180,19 @@ async function openExisting(
   const stamp = context.parts.cache.stamp()
   const { status } = await context.as(header).call(stat, { path, followLast: false })
   if (status.kind === KIND.symlink) throw new PosixError('ESTALE', 'the kernel looks again')
-  const proven = await whileDeclared(context, status.id, () =>
-    proveAccess(context, header, inodePath(status.id), flags),
-  )
-  const row = takeHandle(context, { ...proven.status, name: status.name }, flags)
-  if (flags & O_TRUNC) await row.file.truncate(0, 'through-writer')
-  const openFlags = isDirect(flags) || (await isShared(row)) ? OPEN_FLAG.directIo : 0
-  return createReply(
-    context,
-    header,
-    context.entry({ ...proven.status, name: status.name }, header.nodeId, stamp),
-    row,
-    openFlags,
-  )
+  return context.removals.whileOpening(status.id, async () => {
+    const proven = await proveAccess(context, header, inodePath(status.id), flags)
+    const named = { ...proven.status, name: status.name }
+    const row = takeHandle(context, named, flags)
+    try {
+      if (flags & O_TRUNC) await row.file.truncate(0, 'through-writer')
+      const openFlags = isDirect(flags) || (await isShared(row)) ? OPEN_FLAG.directIo : 0
+      return createReply(context, header, context.entry(named, header.nodeId, stamp), row, openFlags)
+    } catch (error) {
+      await letGo(context, row)
+      throw error
+    }
+  })
 }
 
 export function createReply(
@@ -237,13 +233,24 @@ async function proveAccess(
   flags: number,
 ): Promise<{ status: WireStatus; map: FileMap | undefined }> {
   const mode = flags & O_ACCESS_MODE
-  if (mode === O_RDONLY && (flags & FOR_EXECUTION) === 0) {
-    const map = await FileMap.open(context.provenBy(header), path, 0, {})
-    return { status: map.status, map }
+  const byMode = mode === O_RDONLY ? READ : mode === O_RDWR ? READ | WRITE : WRITE
+  const wanted = flags & FOR_EXECUTION ? EXECUTE : byMode
+  try {
+    const map = wanted === READ ? await FileMap.open(context.provenBy(header), path, 0, {}) : undefined
+    const { status } = map ?? (await context.as(header).call(access, { path, wanted }))
+    return { status, map }
+  } catch (error) {
+    const { rpc, identity } = context.parts
+    if (!isFsError(error, 'ACCESS_DENIED') || context.as(header) === rpc) throw error
+    // Only the mount reaches a file that has lost its name. The kernel has checked the way there, and any
+    // ACL.
+    const { status } = await rpc.call(access, { path, wanted: 0 })
+    const caller = { ...identity.speakerOf(header), superuser: false }
+    const may =
+      status.flags & FLAG.accessAcl || grants(caller, status.mode, status.owner, status.group, wanted)
+    if (status.nlink > 0 || !may) throw error
+    return { status, map: undefined }
   }
-  const wanted = flags & FOR_EXECUTION ? EXECUTE : mode === O_RDWR ? READ | WRITE : WRITE
-  const { status } = await context.as(header).call(access, { path, wanted })
-  return { status, map: undefined }
 }
 
 /** `isNew`: it was made here just now, under a directory lease. */

@@ -22,6 +22,8 @@ import type { MountLocks } from './mount-locks.ts'
 import type { NodeTable } from './node-table.ts'
 import type { OpenInodes } from './open-inodes.ts'
 import { NO_VERSION, versionOf } from './page-versions.ts'
+import { Removals } from './removals.ts'
+import { SecondTries } from './second-tries.ts'
 import { StridedReads } from './strided-reads.ts'
 import { WriteMemory } from './write-memory.ts'
 
@@ -44,12 +46,11 @@ export interface MountParts {
   readonly isOperator: boolean
 }
 
-/** Open inodes told with a removal; beyond it only those that are known by the name removed. */
-const OPEN_INODES_TOLD_MAX = 256
-
 export class MountContext {
   readonly parts: MountParts
   readonly writeMemory = new WriteMemory()
+  readonly secondTries = new SecondTries(this)
+  readonly removals = new Removals(this)
   readonly stridedReads = new StridedReads()
   /** Requests to copy that are to go on after their present step, and what datanodes have copied. */
   readonly copies = { running: new Set<number>(), serverBytes: 0 }
@@ -160,19 +161,9 @@ export class MountContext {
     await this.parts.accessTimes.tell()
     const results = await Promise.allSettled([...this.parts.nodes.openFiles()].map(file => file.sync()))
     await this.parts.leases?.sync()
+    await this.removals.released()
     const failed = results.find(result => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
-  }
-
-  /**
-   * Inodes that are open here and may be behind a name: the namenode keeps one of them that loses its last
-   * name. All of them while they are few, since the last name need not be the one that we know.
-   */
-  openInodes(parent: number, name: string): number[] {
-    const { nodes } = this.parts
-    const isFew = nodes.openCount <= OPEN_INODES_TOLD_MAX
-    const files = isFew ? [...nodes.openFiles()] : nodes.openAt(this.#place(parent, name))
-    return files.map(file => file.inodeId)
   }
 
   /** A name moved: open files behind it are known by the new one. */
@@ -190,12 +181,6 @@ export class MountContext {
 
   #place(parent: number, name: string): number {
     return hashOfPlace(this.parts.nodes.inodeOf(parent), name)
-  }
-
-  /** The namenode keeps these for us until they are released; it must hear that we live meanwhile. */
-  orphaned(kept: readonly number[] = []): void {
-    const { nodes, session } = this.parts
-    for (const inodeId of kept) nodes.openFile(inodeId)?.setOrphan(session.leases.hold())
   }
 
   /** Nobody waits for this answer any more. */

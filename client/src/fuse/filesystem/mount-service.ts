@@ -1,4 +1,5 @@
 /** The table of operations that a mount serves. An operation without a line is answered ENOSYS, once. */
+import { isFsError } from '@hopbine/common/base/errors.ts'
 import { OPCODE } from '../protocol/constants.ts'
 import type { ForgetOne, Request, RequestName, RequestOf } from '../protocol/request.ts'
 import { PosixError } from '../session/errno.ts'
@@ -138,6 +139,9 @@ export class MountService implements FuseService {
     const service = SERVICES[request.header.opcode]
     const reply = service?.operate(this.#context, request)
     if (!(reply instanceof Promise)) return reply
+    reply.catch((error: unknown) => {
+      if (isFsError(error, 'STALE')) this.#context.secondTries.begin(request.header.pid)
+    })
     if (service?.isNaming) this.#noteNaming(request, reply)
     if (service?.isNaming || request.name === 'lookup') {
       // Registered before the session's own reaction, which answers.

@@ -45,10 +45,11 @@ export function lookup(context: MountContext, { header, body }: RequestOf<'looku
   }
   const request = { path: context.child(header.nodeId, body.name), followLast: false }
   const caller = context.as(header)
-  const known = caller.tryOutcome?.(stat, request)
+  const known = context.secondTries.has(header.pid) ? undefined : caller.tryOutcome?.(stat, request)
   if (known instanceof FsError) return missed(known)
   if (known !== undefined) return newEntry(context, header, known, stamp)
-  return caller.call(stat, request).then(async found => {
+  const finding = context.secondTries.find(header.pid, () => caller.call(stat, request))
+  return finding.then(async found => {
     const isAliased = mayHaveOldName(context, header.nodeId, found.status) && (await isRenaming(header.pid))
     if (isAliased) return entryReply(context, header, aliasEntry(context, found.status))
     return newEntry(context, header, found, stamp)
@@ -105,12 +106,15 @@ export function hardLink(context: MountContext, { header, body }: RequestOf<'lin
   const stamp = context.parts.cache.stamp()
   const request = { from: context.path(body.oldNodeId), to: context.child(header.nodeId, body.name) }
   return after(ask(context.as(header), link, request), linked => {
-    context.parts.nodes.openFile(linked.status.id)?.named()
+    const file = context.parts.nodes.openFile(linked.status.id)
+    if (file !== undefined) file.isOrphan = false
     return newEntry(context, header, linked, stamp)
   })
 }
 
 export function readLink(context: MountContext, { header }: RequestOf<'readlink'>): Answer {
+  const found = context.secondTries.linkOf(header)
+  if (found !== undefined) return reply(encodeData(header.unique, Buffer.from(found.target)))
   const request = { path: context.path(header.nodeId) }
   return after(ask(context.parts.rpc, readlink, request), ({ target }) =>
     reply(encodeData(header.unique, Buffer.from(target))),
@@ -119,16 +123,10 @@ export function readLink(context: MountContext, { header }: RequestOf<'readlink'
 
 export function unlink(context: MountContext, { header, body }: RequestOf<'unlink'>): Answer {
   const path = context.child(header.nodeId, body.name)
-  const request = {
-    path,
-    recursive: false,
-    only: REMOVE.file,
-    keepOpen: context.openInodes(header.nodeId, body.name),
-  }
-  return after(ask(context.as(header), remove, request), ({ kept }) => {
-    context.orphaned(kept)
-    return done(header)
-  })
+  const removed = context.removals.take(header.nodeId, body.name, keepOpen =>
+    ask(context.as(header), remove, { path, recursive: false, only: REMOVE.file, keepOpen }),
+  )
+  return after(removed, () => done(header))
 }
 
 export function removeDirectory(context: MountContext, { header, body }: RequestOf<'rmdir'>): Answer {
@@ -141,14 +139,12 @@ export function move(
   context: MountContext,
   { header, body }: RequestOf<'rename'> | RequestOf<'rename2'>,
 ): Answer {
-  const request = {
-    from: context.child(header.nodeId, body.name),
-    to: context.child(body.newParent, body.newName),
-    mode: renameMode(body.flags),
-    keepOpen: context.openInodes(body.newParent, body.newName),
-  }
-  return after(ask(context.as(header), rename, request), ({ kept }) => {
-    context.orphaned(kept)
+  const from = context.child(header.nodeId, body.name)
+  const to = context.child(body.newParent, body.newName)
+  const moved = context.removals.take(body.newParent, body.newName, keepOpen =>
+    ask(context.as(header), rename, { from, to, mode: renameMode(body.flags), keepOpen }),
+  )
+  return after(moved, () => {
     context.moved(header.nodeId, body.name, body.newParent, body.newName)
     return done(header)
   })

@@ -6,7 +6,7 @@
 import { assert } from '@hopbine/common/base/assert.ts'
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
-import { releaseOrphans, truncate } from '@hopbine/common/protocol/metadata.ts'
+import { truncate } from '@hopbine/common/protocol/metadata.ts'
 import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import { FileMap } from '../../fs/file-map.ts'
 import { LeasedFile } from '../../fs/leased-file.ts'
@@ -51,8 +51,8 @@ export class OpenFile {
   #changedMs = 0
   /** Ends what lets the namenode know that we live: inodes without a name are kept for those who do. */
   readonly #endOpen: () => void
-  /** Set when the last name is gone: the namenode keeps the inode until it is released. */
-  #endOrphan: (() => void) | undefined
+  /** Its last name was taken here, or it never had one. */
+  isOrphan = false
 
   constructor(
     session: Session,
@@ -116,22 +116,6 @@ export class OpenFile {
   get overlay(): Overlay | undefined {
     const writer = this.#activeWriter
     return writer === undefined ? undefined : { size: writer.size, changed: this.#changed }
-  }
-
-  get isOrphan(): boolean {
-    return this.#endOrphan !== undefined
-  }
-
-  /** `end` is called when the inode was given up. */
-  setOrphan(end: () => void): void {
-    this.#endOrphan?.()
-    this.#endOrphan = end
-  }
-
-  /** It has a name now, so nobody needs to hear that it is open. */
-  named(): void {
-    this.#endOrphan?.()
-    this.#endOrphan = undefined
   }
 
   addHandle(isWritable: boolean): void {
@@ -222,6 +206,8 @@ export class OpenFile {
       return
     }
     await this.#writing(writer => writer.truncate(size, {}))
+    // truncate(2) comes without a descriptor, and the last one may have gone meanwhile.
+    if (this.#writableHandles === 0) await this.#closeWriter()
   }
 
   /** Makes a range a hole; with 'grow', also what lies behind the end. */
@@ -280,7 +266,7 @@ export class OpenFile {
 
   /** Like `release` of a file that has nothing to save; false: nothing has happened. */
   releaseNow(isWritable: boolean): boolean {
-    if (this.#writer !== undefined || !this.#turns.isIdle || this.#endOrphan !== undefined) return false
+    if (this.#writer !== undefined || !this.#turns.isIdle) return false
     this.#dropHandle(isWritable)
     if (this.#handles === 0) this.#forget()
     return true
@@ -307,7 +293,7 @@ export class OpenFile {
       await this.#giveUpWriter()
       throw error
     } finally {
-      if (this.#handles === 0) await this.#letGo()
+      if (this.#handles === 0) this.#forget()
     }
     return this.#handles === 0
   }
@@ -322,18 +308,6 @@ export class OpenFile {
       this.#changed = undefined
       await writer.abort()
     })
-  }
-
-  async #letGo(): Promise<void> {
-    this.#forget()
-    const end = this.#endOrphan
-    if (end === undefined) return
-    this.#endOrphan = undefined
-    try {
-      await this.#session.rpc.call(releaseOrphans, { inodeIds: [this.inodeId] })
-    } finally {
-      end()
-    }
   }
 
   /**

@@ -20,6 +20,7 @@ export class OpenInodes {
   readonly #told = new Set<number>()
   /** Inodes of which the namenode does not know what is true. */
   #untold = new Set<number>()
+  readonly #onClosed = new Map<number, () => void>()
   #timer: NodeJS.Timeout | undefined
 
   constructor(rpc: Pick<RpcClient, 'call' | 'prepareEach' | 'beforeEach'>) {
@@ -48,7 +49,20 @@ export class OpenInodes {
     const count = this.#counts.get(inodeId) ?? 0
     if (count > 1) this.#counts.set(inodeId, count - 1)
     else this.#counts.delete(inodeId)
-    if (count === 1) this.#note(inodeId)
+    if (count !== 1) return
+    this.#note(inodeId)
+    this.#onClosed.get(inodeId)?.()
+    this.#onClosed.delete(inodeId)
+  }
+
+  get all(): number[] {
+    return [...this.#counts.keys()]
+  }
+
+  /** Calls back at the inode's last close, or now if that has been; in the place of an earlier callback. */
+  whenClosed(inodeId: number, closed: () => void): void {
+    if (this.#counts.has(inodeId)) this.#onClosed.set(inodeId, closed)
+    else closed()
   }
 
   stop(): void {

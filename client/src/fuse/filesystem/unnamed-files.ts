@@ -18,7 +18,7 @@ export async function createUnnamedFile(
     umask: body.umask,
   })
   const row = takeHandle(context, status, body.flags)
-  context.orphaned([status.id])
+  context.removals.orphaned(status.id)
   const entry = context.entry(status, header.nodeId, stamp)
   return createReply(context, header, entry, row, isDirect(body.flags) ? OPEN_FLAG.directIo : 0)
 }

@@ -1,4 +1,5 @@
 /** Operations on extended attributes. Each acts as the caller. Two names stand for ACLs. */
+import { isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { getXattr, listXattrs, removeXattr, setXattr } from '@hopbine/common/protocol/metadata.ts'
 import { FLAG } from '@hopbine/common/protocol/types.ts'
@@ -7,6 +8,7 @@ import type { RequestHeader, RequestOf } from '../protocol/request.ts'
 import { errnoNumber, PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { aclKindOf, aclNames, lacksAcl, readAcl, writeAcl } from './acl-operations.ts'
+import { inodeCaller } from './inode-caller.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
 import { after, ask, done, reply } from './reply.ts'
@@ -33,7 +35,7 @@ export async function setAttribute(
   requireSupported(name)
   const request = { path: context.path(header.nodeId), name, value, how: flags & HOW_MASK }
   try {
-    await context.as(header).call(setXattr, request)
+    await inodeCaller(context, header).call(setXattr, request)
   } finally {
     const file = context.parts.nodes.openFile(context.parts.nodes.inodeOf(header.nodeId))
     if (file !== undefined && name === CAPABILITIES) file.mayHaveCapabilities = true
@@ -67,7 +69,9 @@ function fetchAttribute(
     return readAcl(context, header.nodeId, acl).then(value => sized(header, value, body.size))
   }
   const request = { path: context.path(header.nodeId), name: body.name }
-  return after(ask(context.as(header), getXattr, request), ({ value }) => sized(header, value, body.size))
+  return after(ask(inodeCaller(context, header), getXattr, request), ({ value }) =>
+    sized(header, value, body.size),
+  )
 }
 
 export function listAttributes(
@@ -82,7 +86,7 @@ export function listAttributes(
 
 async function fetchNames(context: MountContext, { header, body }: RequestOf<'listxattr'>): Promise<Reply> {
   const request = { path: context.path(header.nodeId) }
-  const { names, flags } = await context.as(header).call(listXattrs, request)
+  const { names, flags } = await inodeCaller(context, header).call(listXattrs, request)
   return sized(header, nameList([...aclNames(flags), ...names]), body.size)
 }
 
@@ -101,7 +105,10 @@ export async function removeAttribute(
   }
   requireSupported(body.name)
   try {
-    await context.as(header).call(removeXattr, { path: context.path(header.nodeId), name: body.name })
+    await inodeCaller(context, header).call(removeXattr, {
+      path: context.path(header.nodeId),
+      name: body.name,
+    })
   } finally {
     context.forgetFlags(header.nodeId)
   }
@@ -112,7 +119,9 @@ export async function removeAttribute(
 export async function dropCapabilities({ parts }: MountContext, file: OpenFile): Promise<void> {
   const path = inodePath(file.inodeId)
   if (parts.isOperator && (await parts.rpc.call(listXattrs, { path })).names.includes(CAPABILITIES)) {
-    await parts.rpc.call(removeXattr, { path, name: CAPABILITIES })
+    await parts.rpc.call(removeXattr, { path, name: CAPABILITIES }).catch((error: unknown) => {
+      if (!isFsError(error, 'NO_ATTRIBUTE')) throw error
+    })
   }
   file.mayHaveCapabilities = false
 }
