@@ -140,3 +140,61 @@ t.test('reads at once see what has just gone into blocks, whichever of them has 
   }
   await file.close()
 })
+
+t.test('bytes that were cut off do not come back when the file grows large', async t => {
+  const file = await fs.openFile('/regrown', { create: true })
+  await file.write(Buffer.from('secret'), 0)
+  await file.sync()
+  await file.truncate(0)
+  await file.truncate(MIB)
+  await file.close()
+  t.ok(Buffer.alloc(MIB).equals(await fs.readFile('/regrown')))
+})
+
+t.test('a small file that another made large is read whole by who writes on', async t => {
+  const file = await fs.openFile('/outgrown', { create: true })
+  await file.write(Buffer.from('mine'), 0)
+  await file.sync()
+  const theirs = await (await cluster.connect()).openFile('/outgrown', { write: true })
+  await theirs.write(patternAt(0, MIB), 0)
+  await theirs.close()
+  await file.write(Buffer.from('m'), 0)
+  const bytes = Buffer.alloc(16)
+  await file.read(bytes, 500 * KIB)
+  t.same(bytes, patternAt(500 * KIB, 16))
+  await file.close()
+})
+
+t.test('no write is lost beside a sync, or while the content is fetched again', async t => {
+  const file = await fs.openFile('/overlapped', { create: true })
+  const writes: Promise<unknown>[] = []
+  let isOver = false
+  const syncs = (async () => {
+    for (let round = 0; round < 20; round++) {
+      await file.sync()
+      await fs.setPermission('/overlapped', 0o600)
+    }
+    isOver = true
+  })()
+  while (!isOver) {
+    for (let burst = 0; burst < 20; burst++) {
+      writes.push(file.write(Buffer.from('x'), writes.length))
+      await new Promise(setImmediate)
+    }
+    await sleep(5)
+  }
+  await Promise.all([syncs, ...writes])
+  await file.close()
+  t.equal((await fs.readFile('/overlapped')).toString(), 'x'.repeat(writes.length))
+})
+
+t.test('a truncation that is refused changes nothing', async t => {
+  await fs.mkdir('/tight')
+  await fs.setQuota('/tight', { bytes: 1000 })
+  const file = await fs.openFile('/tight/f', { create: true })
+  await file.write(patternAt(0, 200 * KIB), 0)
+  await t.rejects(file.truncate(100 * KIB))
+  await fs.setQuota('/tight', { bytes: 10 * MIB })
+  await file.close()
+  t.ok(patternAt(0, 200 * KIB).equals(await fs.readFile('/tight/f')))
+})

@@ -125,6 +125,17 @@ t.test('tables of its own say who the numbers of this machine are', async t => {
   await t.rejects(mounted.run(LAUNCHER, 'mount', '--passwd-file', 'none', folder), /none is not a file/)
 })
 
+t.test('a descriptor that gave O_APPEND up writes where it is told', async t => {
+  const script = `
+import fcntl, os
+file = os.open('unappended', os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+os.write(file, b'abc')
+fcntl.fcntl(file, fcntl.F_SETFL, 0)
+os.pwrite(file, b'x', 0)`
+  await mounted.run('python3', '-c', script)
+  t.equal(await fs.readFile(mounted.path('unappended'), 'utf8'), 'xbc')
+})
+
 t.test('a clock that jumps loses nothing, and times are right again when it is', async t => {
   const DAY_MS = 86_400_000
   const folder = t.testdir({

@@ -46,6 +46,8 @@ export class RandomWriter {
   readonly #background: BackgroundFlush
   #blocks: BlockAppender | undefined
   #isCommitting = false
+  /** Pieces of work in `#serial` that no write may come into: writes queue behind them. */
+  #barriers = 0
   readonly #map: FileMap
   #isOver = false
 
@@ -64,13 +66,8 @@ export class RandomWriter {
   /** Goes on from the content that the leased file has. */
   static async open(session: Session, lease: LeasedFile, call: CallOptions): Promise<RandomWriter> {
     const writer = new RandomWriter(session, lease)
-    try {
-      await writer.#load(call)
-      return writer
-    } catch (error) {
-      await lease.abandon()
-      throw error
-    }
+    await writer.#load(lease, call)
+    return writer
   }
 
   /** The same for a file that has no content yet. */
@@ -100,39 +97,56 @@ export class RandomWriter {
     return this.#lease?.status ?? this.#status
   }
 
-  /** Resolves when the bytes are taken over; the caller may then reuse its memory. */
-  async write(bytes: Uint8Array, position: number, call: CallOptions): Promise<void> {
+  /**
+   * Resolves when the bytes are taken over; the caller may then reuse its memory. Without a position they go
+   * to the end as it is under the lease, whatever the caller last knew.
+   */
+  async write(bytes: Uint8Array, position: number | undefined, call: CallOptions): Promise<void> {
     this.#check()
+    if (this.#lease !== undefined && this.#barriers === 0) this.#put(bytes, position)
+    else await this.#change(call, () => this.#put(bytes, position))
+    await this.#background.afterWrite()
+  }
+
+  /** Like `write`, at once where nothing has to be waited for; false: nothing has happened. */
+  writeNow(bytes: Uint8Array, position: number | undefined): boolean {
+    this.#check()
+    if (bytes.length === 0 || this.#barriers > 0 || !this.#background.hasRoom) return false
+    if (this.#lease === undefined && !this.#leaseAgainNow()) return false
+    this.#put(bytes, position)
+    if (this.#small === undefined) this.#background.start()
+    return true
+  }
+
+  #put(bytes: Uint8Array, position = this.#size): void {
     checkRange(position, bytes.length)
-    if (this.#lease === undefined) await this.#serial.run(() => this.#leaseAgain(call))
     if (bytes.length === 0) return
     const end = position + bytes.length
     if (this.#small?.fits(end)) {
       this.#small.write(position, bytes)
     } else {
-      this.#leaveSmall()
+      this.#leaveSmall(this.status.size)
       this.#gathered.write(position, bytes)
     }
     this.#size = Math.max(this.#size, end)
-    await this.#background.afterWrite()
   }
 
-  /** Like `write`, at once where nothing has to be waited for; false: nothing has happened. */
-  writeNow(bytes: Uint8Array, position: number): boolean {
-    this.#check()
-    checkRange(position, bytes.length)
-    const end = position + bytes.length
-    if (bytes.length === 0 || (this.#lease === undefined && !this.#leaseAgainNow())) return false
-    if (this.#small?.fits(end)) {
-      this.#small.write(position, bytes)
-    } else {
-      if (!this.#background.hasRoom) return false
-      this.#leaveSmall()
-      this.#gathered.write(position, bytes)
-      this.#background.start()
-    }
-    this.#size = Math.max(this.#size, end)
-    return true
+  /** Works under the lease, in one turn: neither a write nor a close comes in between. */
+  #change(call: CallOptions, work: () => void | Promise<void>): Promise<void> {
+    return this.#withoutWrites(
+      this.#serial.run(async () => {
+        this.#check()
+        await this.#leaseAgain(call)
+        await work()
+      }),
+    )
+  }
+
+  #withoutWrites(work: Promise<void>): Promise<void> {
+    this.#barriers += 1
+    return work.finally(() => {
+      this.#barriers -= 1
+    })
   }
 
   /** Like `sync`, at once where nobody has to be asked; false: nothing has happened. */
@@ -180,41 +194,23 @@ export class RandomWriter {
     return length
   }
 
-  /** Cuts the file or grows it by a hole. */
+  /** Cuts the file or grows it by a hole. After a refusal everything is as before. */
   async truncate(size: number, call: CallOptions): Promise<void> {
-    this.#check()
     checkRange(size, 0)
-    if (this.#lease === undefined) await this.#serial.run(() => this.#leaseAgain(call))
-    if (this.#small?.fits(size)) {
-      this.#small.resize(size)
+    await this.#change(call, async () => {
+      if (this.#small?.fits(size)) this.#small.resize(size)
+      else await this.#cut(size)
       this.#size = size
-      return
-    }
-    this.#leaveSmall()
-    this.#gathered.cut(size)
-    this.#size = size
-    await this.#serial.run(() => this.#cut(size))
-  }
-
-  /** Writes at the end as it is under the lease, whatever the caller last knew. */
-  async append(bytes: Uint8Array, call: CallOptions): Promise<void> {
-    this.#check()
-    if (this.#lease === undefined) await this.#serial.run(() => this.#leaseAgain(call))
-    await this.write(bytes, this.#size, call)
+    })
   }
 
   /** Makes a range a hole: it reads as zeros. What lies behind the end stays nothing. */
   async punch(offset: number, length: number, call: CallOptions): Promise<void> {
-    this.#check()
     checkRange(offset, length)
-    if (this.#lease === undefined) await this.#serial.run(() => this.#leaseAgain(call))
-    const end = Math.min(offset + length, this.#size)
-    if (end <= offset) return
-    if (this.#small !== undefined) {
-      this.#small.write(offset, Buffer.alloc(end - offset))
-      return
-    }
-    await this.#serial.run(async () => {
+    await this.#change(call, async () => {
+      const end = Math.min(offset + length, this.#size)
+      if (end <= offset) return
+      if (this.#small !== undefined) return this.#small.write(offset, Buffer.alloc(end - offset))
       await this.#flushAll()
       await this.#commit()
       this.#gathered.forgetLast()
@@ -232,8 +228,12 @@ export class RandomWriter {
   /** Like `sync`, and gives the lease back. */
   async close(): Promise<void> {
     if (this.#isOver) return
-    await this.#serial.run(() => this.#complete())
-    this.#isOver = true
+    await this.#withoutWrites(
+      this.#serial.run(async () => {
+        await this.#complete()
+        this.#isOver = true
+      }),
+    )
   }
 
   /** Gives up what is not synced; a new file that was never synced vanishes. */
@@ -248,28 +248,32 @@ export class RandomWriter {
     })
   }
 
-  async #load(call: CallOptions): Promise<void> {
-    const { status } = this.#leased()
-    this.#status = status
+  /** Goes on under a lease from the content that the file has. Nothing changes before that is here. */
+  async #load(lease: LeasedFile, call: CallOptions): Promise<void> {
+    const { status } = lease
+    const isInline = (status.flags & FLAG.inline) !== 0
+    let content: Uint8Array = NO_BYTES
+    try {
+      if (isInline) content = await readInline(this.#session, status.id, call)
+    } catch (error) {
+      await lease.abandon()
+      throw error
+    }
+    const isSmall = status.size <= (isInline ? INLINE_BYTES_MAX : 0)
+    this.#small = isSmall ? new SmallContent(content, status.size) : undefined
+    if (!isSmall) this.#gathered.write(0, content)
+    this.#lease = lease
     this.base = status
     this.#size = status.size
-    const isInline = (status.flags & FLAG.inline) !== 0
-    if (!isInline && status.size > 0) return
-    const content = isInline ? await readInline(this.#session, status.id, call) : Buffer.alloc(0)
-    if (status.size <= INLINE_BYTES_MAX) this.#small = new SmallContent(content, status.size)
-    else this.#gathered.write(0, content)
+    this.#changed()
   }
 
   /** A small file that was synced takes its lease again, and with it what others wrote meanwhile. */
   async #leaseAgain(call: CallOptions): Promise<void> {
     if (this.#lease !== undefined) return
-    const known = this.#status
-    this.#lease = await LeasedFile.append(this.#session, inodePath(this.inodeId), { signal: call.signal })
-    if (isSameContent(this.#lease.status, known)) return
-    // Content changed on both sides: the later write wins, as it does in the server.
-    if (this.#small === undefined || this.#small.isDirty) return
-    this.#small = undefined
-    await this.#load(call)
+    const lease = await LeasedFile.append(this.#session, inodePath(this.inodeId), { signal: call.signal })
+    if (isSameContent(lease.status, this.#status)) this.#lease = lease
+    else await this.#load(lease, call)
   }
 
   /** The same where nobody has to be asked and nobody has written meanwhile; false: nothing has happened. */
@@ -282,18 +286,18 @@ export class RandomWriter {
     return this.#lease !== undefined
   }
 
-  /** From here on the content goes into blocks. */
-  #leaveSmall(): void {
+  /** From here on the content goes into blocks; zeros go over what was cut off the `savedBytes`. */
+  #leaveSmall(savedBytes: number): void {
     const small = this.#small
     if (small === undefined) return
     this.#small = undefined
-    if (small.length > 0) this.#gathered.write(0, small.bytes)
+    if (small.length < savedBytes) small.resize(savedBytes)
+    this.#gathered.write(0, small.bytes)
   }
 
   /** Puts one gathering into the block, `durably` on the members' disks; after a failure, the same again. */
   async #flush(durably = false): Promise<void> {
     if (this.#gathered.isEmpty) return
-    await this.#leaseAgain({})
     const blocks = this.#appender(this.#leased())
     await this.#gathered.flush(async pieces => {
       for (const piece of pieces) await blocks.append({ ...piece, isFollowed: true })
@@ -308,20 +312,16 @@ export class RandomWriter {
     while (!this.#gathered.isEmpty) await this.#flush()
   }
 
-  /** Bytes behind `size` may be in blocks or on their way; those in `#dirty` are cut already. */
+  /** Bytes behind `size` may be in blocks, on their way, or gathered. */
   async #cut(size: number): Promise<void> {
-    try {
-      await this.#leaseAgain({})
-      if (this.#gathered.isFlushing) await this.#flush()
-      this.#gathered.forgetLast()
-      await this.#commit()
-      await this.#leased().truncate(size, {})
-    } catch (error) {
-      this.#size = Math.max(this.#size, this.status.size)
-      throw error
-    } finally {
-      this.#changed()
-    }
+    if (this.#gathered.isFlushing) await this.#flush()
+    await this.#commit()
+    const savedBytes = this.status.size
+    await this.#leased()
+      .truncate(size, {})
+      .finally(() => this.#changed())
+    this.#leaveSmall(savedBytes)
+    this.#gathered.cut(size)
   }
 
   async #commit(): Promise<void> {
@@ -350,7 +350,7 @@ export class RandomWriter {
 
   async #sync(): Promise<void> {
     if (this.#small !== undefined) {
-      if (this.#small.isDirty) await this.#completeSmall(this.#small)
+      if (this.#small.isDirty) await this.#withoutWrites(this.#completeSmall(this.#small))
       return
     }
     if (this.#gathered.isEmpty) await this.#blocks?.sync()
@@ -371,16 +371,9 @@ export class RandomWriter {
 
   /** A small file goes to the namenode whole, which ends the lease. */
   async #completeSmall(small: SmallContent): Promise<void> {
-    await this.#leaseAgain({})
-    const inline = small.snapshot()
+    this.#status = await this.#leased().completeInline(small.snapshot(), {})
     small.isDirty = false
-    try {
-      this.#status = await this.#leased().completeInline(inline, {})
-      this.#lease = undefined
-    } catch (error) {
-      small.isDirty = true
-      throw error
-    }
+    this.#lease = undefined
   }
 
   #appender(lease: LeasedFile): BlockAppender {

@@ -202,8 +202,11 @@ async function resize(
     return status
   }
   // Through a handle the right was proven at its open.
-  if ((body.valid & SETATTR.handle) === 0) await caller.call(access, { path, wanted: WRITE })
+  const isByName = (body.valid & SETATTR.handle) === 0
+  if (isByName) await caller.call(access, { path, wanted: WRITE })
   await file.truncate(body.size)
+  // No close follows that would show it to others.
+  if (isByName) await file.sync()
   return undefined
 }
 

@@ -13,8 +13,9 @@ import { after, done, reply } from './reply.ts'
 import { dropCapabilities } from './xattr-operations.ts'
 
 const SET_IDS = SET_UID | SET_GID
-/** Bit of open(2)'s flags in Linux's numbers; O_SYNC includes it. */
+/** Bits of open(2)'s flags in Linux's numbers; O_SYNC includes O_DSYNC. */
 export const O_DSYNC = 0o10000
+export const O_APPEND = 0o2000
 
 export function readFile(context: MountContext, request: RequestOf<'read'>): Reply | Promise<Reply> {
   const { header, body } = request
@@ -51,20 +52,29 @@ export function writeFile(context: MountContext, request: RequestOf<'write'>): R
 
 function takeWrite(context: MountContext, request: RequestOf<'write'>): Reply | Promise<Reply> {
   const { header, body } = request
-  const { file, isAppending } = context.parts.handles.file(body.handle)
+  const { file } = context.parts.handles.file(body.handle)
   const isPlain = (body.writeFlags & WRITE_FLAG.killPrivileges) === 0 || (file.mode & SET_IDS) === 0
   if (!isPlain || file.mayHaveCapabilities || !context.writeMemory.hasRoom)
     return writeInTurn(context, request)
-  if (!file.writeNow(body.data, isAppending ? undefined : body.offset)) return writeInTurn(context, request)
+  if (!file.writeNow(body.data, positionOf(context, body))) return writeInTurn(context, request)
   file.isAccessDue = true
   context.writeMemory.note(file)
   return reply(encodeSize(header.unique, body.data.length))
 }
 
+/** Undefined: the end, wherever that is. fcntl(2) may have taken O_APPEND away since the open. */
+function positionOf(
+  context: MountContext,
+  { handle, flags, offset }: RequestOf<'write'>['body'],
+): number | undefined {
+  return flags & O_APPEND && context.parts.handles.file(handle).isAppending ? undefined : offset
+}
+
 async function writeInTurn(context: MountContext, { header, body }: RequestOf<'write'>): Promise<Reply> {
-  const { file, isAppending } = context.parts.handles.file(body.handle)
+  const { file } = context.parts.handles.file(body.handle)
   // The message's memory is used again as soon as this function waits.
   const data = Buffer.from(body.data)
+  const position = positionOf(context, body)
   if (body.writeFlags & WRITE_FLAG.killPrivileges) {
     const { mode, group } = file
     file.mode = (await withoutPrivileges(context, header, { mode, group, kind: KIND.file }))?.mode ?? mode
@@ -73,8 +83,7 @@ async function writeInTurn(context: MountContext, { header, body }: RequestOf<'w
     await dropCapabilities(context, file)
   file.isAccessDue = true
   await context.writeMemory.room()
-  if (isAppending) await file.append(data)
-  else await file.write(data, body.offset)
+  await file.write(data, position)
   context.writeMemory.note(file)
   return reply(encodeSize(header.unique, data.length))
 }

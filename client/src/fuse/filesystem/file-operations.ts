@@ -1,6 +1,6 @@
 /** Operations on open files: making, opening and closing. */
 
-import { isFsError } from '@hopbine/common/base/errors.ts'
+import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { access, create, IF_EXISTS, stat } from '@hopbine/common/protocol/metadata.ts'
 import { FLAG, KIND, type FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
@@ -13,7 +13,7 @@ import type { RequestHeader, RequestOf } from '../protocol/request.ts'
 import { PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
-import { noteRead, O_DSYNC } from './content-operations.ts'
+import { noteRead, O_APPEND, O_DSYNC } from './content-operations.ts'
 import type { FileHandleRow } from './handle-table.ts'
 import type { Stamp } from './kernel-cache.ts'
 import { KernelPages } from './kernel-pages.ts'
@@ -29,7 +29,6 @@ const O_WRONLY = 1
 const O_RDWR = 2
 const O_EXCL = 0o200
 const O_TRUNC = 0o1000
-const O_APPEND = 0o2000
 const O_DIRECT = 0o40000
 /** The kernel's own: the file is opened to be executed. */
 const FOR_EXECUTION = 0o40
@@ -182,6 +181,9 @@ async function openExisting(
   if (status.kind === KIND.symlink) throw new PosixError('ESTALE', 'the kernel looks again')
   return context.removals.whileOpening(status.id, async () => {
     const proven = await proveAccess(context, header, inodePath(status.id), flags)
+    // The kernel has checked nothing of this file, so only the namenode's word counts.
+    if (proven.status.nlink === 0) throw new FsError('STALE', `${path} was removed`)
+    if (flags & O_TRUNC && header.uid !== 0) await withoutPrivileges(context, header, proven.status)
     const named = { ...proven.status, name: status.name }
     const row = takeHandle(context, named, flags)
     try {
@@ -234,7 +236,7 @@ async function proveAccess(
 ): Promise<{ status: WireStatus; map: FileMap | undefined }> {
   const mode = flags & O_ACCESS_MODE
   const byMode = mode === O_RDONLY ? READ : mode === O_RDWR ? READ | WRITE : WRITE
-  const wanted = flags & FOR_EXECUTION ? EXECUTE : byMode
+  const wanted = flags & FOR_EXECUTION ? EXECUTE : byMode | (flags & O_TRUNC ? WRITE : 0)
   try {
     const map = wanted === READ ? await FileMap.open(context.provenBy(header), path, 0, {}) : undefined
     const { status } = map ?? (await context.as(header).call(access, { path, wanted }))

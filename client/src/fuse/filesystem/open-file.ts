@@ -178,7 +178,7 @@ export class OpenFile {
   writeNow(bytes: Uint8Array, position: number | undefined): boolean {
     const writer = this.#writer
     if (writer === undefined || this.#closing !== undefined) return false
-    if (!writer.writeNow(bytes, position ?? writer.size)) return false
+    if (!writer.writeNow(bytes, position)) return false
     this.#wrote(writer)
     return true
   }
@@ -189,13 +189,8 @@ export class OpenFile {
     this.pages.noteSize(writer.size, this.pages.areOf(versionOf(writer.base)))
   }
 
-  async write(bytes: Uint8Array, position: number): Promise<void> {
+  async write(bytes: Uint8Array, position: number | undefined): Promise<void> {
     await this.#writing(writer => writer.write(bytes, position, {}))
-  }
-
-  /** Writes at the end, wherever that is by now. */
-  async append(bytes: Uint8Array): Promise<void> {
-    await this.#writing(writer => writer.append(bytes, {}))
   }
 
   async truncate(size: number, how: 'through-writer' | 'at-once' = 'at-once'): Promise<void> {
@@ -205,9 +200,12 @@ export class OpenFile {
       this.pages.noteSize(size, true)
       return
     }
-    await this.#writing(writer => writer.truncate(size, {}))
-    // truncate(2) comes without a descriptor, and the last one may have gone meanwhile.
-    if (this.#writableHandles === 0) await this.#closeWriter()
+    try {
+      await this.#writing(writer => writer.truncate(size, {}))
+    } finally {
+      // truncate(2) comes without a descriptor, and the last one may have gone meanwhile.
+      await this.#closeUnused()
+    }
   }
 
   /** Makes a range a hole; with 'grow', also what lies behind the end. */
@@ -287,15 +285,21 @@ export class OpenFile {
   async release(isWritable: boolean): Promise<boolean> {
     this.#dropHandle(isWritable)
     try {
+      await this.#closeUnused()
+    } finally {
+      if (this.#handles === 0) this.#forget()
+    }
+    return this.#handles === 0
+  }
+
+  async #closeUnused(): Promise<void> {
+    try {
       if (this.#writableHandles === 0) await this.#closeWriter()
     } catch (error) {
       // Nobody is left who could try again; a lease that is kept would keep others out.
       await this.#giveUpWriter()
       throw error
-    } finally {
-      if (this.#handles === 0) this.#forget()
     }
-    return this.#handles === 0
   }
 
   /** What was not saved is lost, as whoever closed the file was told. */

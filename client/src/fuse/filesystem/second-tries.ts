@@ -12,7 +12,7 @@ import type { RequestHeader } from '../protocol/request.ts'
 import type { MountContext } from './mount-context.ts'
 
 /** A second try is over after so long, in milliseconds. */
-const TRY_MS = 2_000
+const TRY_MS = 10_000
 /** Threads at a time; further ones may see ESTALE. */
 const THREADS_MAX = 1024
 /** Files in a row that are gone before the namenode has heard of them; the next is answered as it is. */
