@@ -16,7 +16,7 @@ import { closeFile, openFile, syncData, truncateFile, writeAt, writerFor } from 
 import type { BlockFolders } from './folders.ts'
 import { type BlockName, blockPath } from './layout.ts'
 import { readVerified } from './read-verified.ts'
-import { type BlockState, EMPTY_BLOCK, provenSlot, readChecksums, stateAfter } from './recovery.ts'
+import { type BlockState, EMPTY_BLOCK, readChecksums, recover, stateAfter } from './recovery.ts'
 import { SlotWriter, type Statement } from './slot-writer.ts'
 
 /** A length of the block and the checksum of its last partial chunk, fixed for the time of one read. */
@@ -126,10 +126,8 @@ export class BlockFile {
     try {
       const checksums = await readChecksums(dataDir, name)
       crcFd = await openFile(blockPath(dataDir, name, 'crc'), 'r+')
-      const sizeBytes = fstatSync(dataFd).size
-      const slot = await provenSlot(dataFd, sizeBytes, checksums, memory)
-      const length = slot?.length ?? 0
-      if (sizeBytes > length) await truncateFile(dataFd, length)
+      const slot = await recover(dataFd, crcFd, checksums, memory)
+      await folders.sync(name)
       const file = new BlockFile(dataDir, name, folders, { ...stateAfter(checksums, slot), dataFd, crcFd })
       if (slot?.sealed === true) await file.#becomeSealed()
       else await file.#state(file.view())
@@ -204,7 +202,11 @@ export class BlockFile {
     const written = write(this.#dataFd, bytesOf(pieces), this.#length)
     const stated = slots.synced(this.#statement(next), this.#sums.between(this.#length, next.length), write)
     const names = this.#isNamed ? undefined : this.#folders.sync(this.name)
-    await this.#orTakeBack([written.then(() => this.#toDisk()), stated.then(() => slots.sync()), names])
+    await this.#orTakeBack([
+      written.then(() => this.#toDisk()),
+      stated.then(() => this.#toDisk(slots.sync())),
+      names,
+    ])
     this.#grow(next)
     this.#unsyncedBytes = 0
     this.#synced(next.length)
@@ -322,10 +324,7 @@ export class BlockFile {
     await this.#open().acknowledged(this.#statement(end), this.#sums.between(this.#length, end.length))
   }
 
-  /**
-   * A failed append leaves neither bytes nor a slot that speaks of them; if even that fails, the block is
-   * closed.
-   */
+  /** A failed append leaves neither bytes nor a slot that speaks of them; else the block is closed. */
   async #takeBack(): Promise<void> {
     try {
       await truncateFile(this.#dataFd, this.#length)
@@ -336,12 +335,12 @@ export class BlockFile {
     }
   }
 
-  /** The kernel tells a failed write once: the block must not go on as if it had not happened. */
-  #toDisk(): Promise<void> {
-    return syncData(this.#dataFd).catch((error: Error) => {
+  /** The kernel tells a failed write once, perhaps to the writeback: no sync may succeed after that. */
+  async #toDisk(syncing = syncData(this.#dataFd)): Promise<void> {
+    await Promise.all([syncing, this.#writeback]).catch((error: Error) => {
       this.#diskError = error
-      throw error
     })
+    if (this.#diskError !== undefined) throw this.#diskError
   }
 
   #startWriteback(): void {
@@ -383,7 +382,7 @@ export class BlockFile {
     await slots.synced(this.#statement(this.view(), sealed))
     const names = this.#isNamed ? undefined : this.#folders.sync(this.name)
     this.#unsyncedBytes = 0
-    await Promise.all([this.#toDisk(), slots.sync(), names])
+    await Promise.all([this.#toDisk(), this.#toDisk(slots.sync()), names])
     this.#synced(length)
   }
 

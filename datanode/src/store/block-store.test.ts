@@ -16,6 +16,7 @@ import t from 'tap'
 import { BlockStore, type HeldFile } from './block-store.ts'
 import { ACKNOWLEDGED_SLOT, ENTRIES_START, SYNCED_SLOT, slotPosition } from './checksum-file.ts'
 import { type BlockName, type BlockSuffix, blockPath, quarantinePath } from './layout.ts'
+import { readChecksums } from './recovery.ts'
 
 const KIB64 = 64 * 1024
 const name: BlockName = { blockId: 4242, group: 7 }
@@ -365,3 +366,18 @@ t.test('files of unused blocks are closed beyond a bound, and open again when as
 function openFiles(): number {
   return readdirSync('/proc/self/fd').length
 }
+
+t.test('the slot of a sync that never ended does not outlive the recovery', async t => {
+  const { open, path, dataDir } = fixture(t)
+  let store = await open()
+  const held = await store.useOrCreate(name, 1)
+  for (let round = 0; round < 2; round++) await appendSynced(held, randomBytes(1000))
+  await abandon(store, held)
+  truncateSync(path('open'), 1500)
+  store = await open()
+  await abandon(store, await store.use(name))
+  t.same(
+    (await readChecksums(dataDir, name)).synced.map(({ length }) => length),
+    [1000],
+  )
+})

@@ -12,8 +12,8 @@ export class BlockFolders {
   readonly #dataDir: string
   /** Made, or seen to be there, by this process. */
   readonly #known = new Set<string>()
-  /** Folders above blocks whose own entries this process has synced since it last made one in them. */
-  readonly #durable = new Set<string>()
+  /** Folders above blocks whose own entries this process has begun to sync since it last made one in them. */
+  readonly #durable = new Map<string, Promise<void>>()
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir
@@ -32,10 +32,13 @@ export class BlockFolders {
 
   /** Makes the names of a block's files, and of the folders on the way to them, durable. */
   async sync(name: BlockName): Promise<void> {
-    const above = this.#above(name).filter(path => !this.#durable.has(path))
-    for (const path of above) this.#durable.add(path)
+    const above = this.#above(name)
+    for (const path of above) if (!this.#durable.has(path)) this.#durable.set(path, syncFolder(path))
     try {
-      await Promise.all([blockFolder(this.#dataDir, name), ...above].map(syncFolder))
+      await Promise.all([
+        syncFolder(blockFolder(this.#dataDir, name)),
+        ...above.map(path => this.#durable.get(path)),
+      ])
     } catch (error) {
       for (const path of above) this.#durable.delete(path)
       throw error

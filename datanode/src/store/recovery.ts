@@ -1,8 +1,10 @@
 /**
- * Finds out how long a block is when its files are opened: the newest length that the checksums prove. It
- * reads; what lies behind that length is cut off by the caller. A synced length that the data no longer
+ * Finds out how long a block is when its files are opened: the newest length that the checksums prove.
+ * A synced length that the data no longer
  * proves is corruption.
  */
+
+import { fstatSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { FsError, fromNodeError } from '@hopbine/common/base/errors.ts'
 import { CHECKSUM_CHUNK_BYTES } from '@hopbine/common/base/limits.ts'
@@ -13,10 +15,12 @@ import {
   checkIdentity,
   decodeEntries,
   decodeSlot,
+  NO_SLOT,
   type Slot,
   SYNCED_SLOT,
+  slotPosition,
 } from './checksum-file.ts'
-import { readAt } from './disk.ts'
+import { readAt, syncData, truncateFile, writeAt } from './disk.ts'
 import { type BlockName, blockPath } from './layout.ts'
 
 export interface Checksums {
@@ -97,10 +101,31 @@ export async function readChecksums(dataDir: string, name: BlockName): Promise<C
 }
 
 /**
+ * Cuts an open block back to the slot that holds, which it answers, and syncs: after the death of a process,
+ * what proves a slot may be in memory only.
+ */
+export async function recover(
+  dataFd: number,
+  crcFd: number,
+  checksums: Checksums,
+  memory: Buffer,
+): Promise<Slot | undefined> {
+  const sizeBytes = fstatSync(dataFd).size
+  const slot = await provenSlot(dataFd, sizeBytes, checksums, memory)
+  const { length = 0, sequence = 0 } = slot ?? {}
+  if (sizeBytes > length) await truncateFile(dataFd, length)
+  // The slot of a sync that never ended would pass for sound behind the next one that is written.
+  for (const torn of checksums.synced.filter(one => one.sequence > sequence))
+    await writeAt(crcFd, [NO_SLOT], slotPosition(torn.index))
+  await Promise.all([syncData(dataFd), syncData(crcFd)])
+  return slot
+}
+
+/**
  * The slot that holds for an open block whose data file has `sizeBytes`; undefined: nothing was ever
  * acknowledged. Only what came after the older synced length is read.
  */
-export async function provenSlot(
+async function provenSlot(
   fd: number,
   sizeBytes: number,
   checksums: Checksums,
