@@ -47,7 +47,12 @@ const step = fc.oneof(
     }),
   },
 )
-type FileStep = typeof step extends fc.Arbitrary<infer T> ? T : never
+
+interface FileStep {
+  readonly kind: 'write' | 'read' | 'truncate' | 'sync' | 'reopen'
+  readonly at: number
+  readonly length: number
+}
 
 function fileSteps(max: number): fc.Arbitrary<FileStep[]> {
   return fc.array(step, { minLength: 1, maxLength: max, size: 'max' })
@@ -65,7 +70,7 @@ class FileModel {
   }
 
   truncate(size: number): void {
-    this.bytes.fill(0, size)
+    this.bytes.fill(0, size, Math.max(size, this.size))
     this.size = size
   }
 
@@ -125,22 +130,38 @@ async function restartAll(servers: readonly Server[]): Promise<void> {
   }
 }
 
-t.test('any sequence of calls reads and ends like the same on one buffer', async t => {
-  const reader = await cluster.connect()
-  let run = 0
-  const property = fc.asyncProperty(fileSteps(40), async steps => {
-    run += 1
-    const path = `/model-${run}`
-    const model = new FileModel()
-    let file = await fs.openFile(path, { create: true, blockSize: MIB })
-    for (const [turn, next] of steps.entries()) file = await takeStep(fs, file, model, next, turn)
-    await file.close()
-    const found = await reader.readFile(path)
-    if (!found.equals(model.content)) throw new Error('another session reads something else')
-    await fs.delete(path)
-  })
-  await t.resolves(fc.assert(property, { ...randomRuns(RUNS), endOnFailure: true }))
+/** Few places, around the end of small files: most histories cross that border, some many times. */
+const borderStep = fc.record({
+  kind: fc.constantFrom('write', 'read', 'truncate', 'truncate', 'sync', 'reopen'),
+  at: fc.constantFrom(0, 3, 64 * KIB - 3, 64 * KIB, 100 * KIB),
+  length: fc.constantFrom(3, 6),
 })
+
+for (const { what, histories, runs } of [
+  { what: 'any', histories: fileSteps(40), runs: RUNS },
+  {
+    what: 'around 64 KiB, any',
+    histories: fc.array(borderStep, { maxLength: 12, size: 'max' }),
+    runs: 12 * RUNS,
+  },
+]) {
+  t.test(`${what} sequence of calls reads and ends like the same on one buffer`, async t => {
+    const reader = await cluster.connect()
+    let run = 0
+    const property = fc.asyncProperty<[FileStep[]]>(histories, async steps => {
+      run += 1
+      const path = `/model-${run}`
+      const model = new FileModel()
+      let file = await fs.openFile(path, { create: true, blockSize: MIB })
+      for (const [turn, next] of steps.entries()) file = await takeStep(fs, file, model, next, turn)
+      await file.close()
+      const found = await reader.readFile(path)
+      if (!found.equals(model.content)) throw new Error('another session reads something else')
+      await fs.delete(path)
+    })
+    await t.resolves(fc.assert(property, { ...randomRuns(runs), endOnFailure: true }))
+  })
+}
 
 t.test('no restart of a server changes what a handle reads or what stays', async t => {
   let run = 0

@@ -198,3 +198,12 @@ t.test('a truncation that is refused changes nothing', async t => {
   await file.close()
   t.ok(patternAt(0, 200 * KIB).equals(await fs.readFile('/tight/f')))
 })
+
+t.test('a new file that is given up keeps what was synced', async t => {
+  const file = await fs.openFile('/given-up', { create: true })
+  await file.write(patternAt(0, 200 * KIB), 0)
+  await file.sync()
+  await file.write(Buffer.from('unsynced'), 0)
+  await file.abort()
+  t.ok(patternAt(0, 200 * KIB).equals(await fs.readFile('/given-up')))
+})

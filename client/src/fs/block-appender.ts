@@ -149,6 +149,10 @@ export class BlockAppender {
     const block = await this.#locate()
     try {
       this.#open = await OpenBlock.open(this.#pool, block, this.#signal)
+      // Capabilities of failed blocks may not last until the next sync, which tells what cannot be sealed.
+      while (this.#unsealed.next !== undefined) {
+        if (await operatingError(this.#unsealed.sealNext(this.#recentlyFailed()))) break
+      }
       return this.#open
     } catch (error) {
       if (!isFsError(error)) throw error

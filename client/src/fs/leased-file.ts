@@ -17,7 +17,7 @@ import {
 import type { RequestOf } from '@hopbine/common/protocol/method.ts'
 import type { Extent, FileStatus, LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import { checkAbort } from './abort.ts'
-import type { ExtentList } from './extents.ts'
+import { ExtentList } from './extents.ts'
 import type { Session } from './session.ts'
 
 export interface LeaseCall {
@@ -42,6 +42,7 @@ export class LeasedFile {
   status: FileStatus
   readonly #session: Session
   readonly #release: () => void
+  #mayVanish = false
 
   private constructor(session: Session, status: FileStatus) {
     this.#session = session
@@ -51,8 +52,14 @@ export class LeasedFile {
   }
 
   /** Makes a file, empty and open. */
-  static create(session: Session, request: RequestOf<typeof create>, call: LeaseCall): Promise<LeasedFile> {
-    return LeasedFile.#take(session, call, () => session.rpc.call(create, request))
+  static async create(
+    session: Session,
+    request: RequestOf<typeof create>,
+    call: LeaseCall,
+  ): Promise<LeasedFile> {
+    const file = await LeasedFile.#take(session, call, () => session.rpc.call(create, request))
+    file.#mayVanish = request.stays !== true
+    return file
   }
 
   /** Takes the lease of an existing file. */
@@ -143,11 +150,13 @@ export class LeasedFile {
     return answer.status
   }
 
-  /** Gives the lease back; a file that `create` made vanishes. */
-  async abandon(): Promise<void> {
+  /** Gives the lease back; a file that `create` made vanishes, unless it is kept. */
+  async abandon({ keepsFile = false } = {}): Promise<void> {
     this.#release()
     try {
-      await this.#session.rpc.call(abandon, { inodeId: this.inodeId }, { retryMs: ABANDON_RETRY_MS })
+      const call = { retryMs: ABANDON_RETRY_MS }
+      if (keepsFile && this.#mayVanish) await this.complete(new ExtentList(), call)
+      else await this.#session.rpc.call(abandon, { inodeId: this.inodeId }, call)
     } catch (error) {
       if (!GONE_CODES.some(code => isFsError(error, code))) throw error
     }

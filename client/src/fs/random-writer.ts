@@ -50,6 +50,7 @@ export class RandomWriter {
   #barriers = 0
   readonly #map: FileMap
   #isOver = false
+  #wasSynced = false
 
   private constructor(session: Session, lease: LeasedFile) {
     this.#session = session
@@ -223,6 +224,7 @@ export class RandomWriter {
   async sync(): Promise<void> {
     this.#check()
     await this.#serial.run(() => this.#sync())
+    this.#wasSynced = true
   }
 
   /** Like `sync`, and gives the lease back. */
@@ -244,7 +246,7 @@ export class RandomWriter {
     this.#stop.abort()
     await this.#serial.run(async () => {
       await this.#blocks?.close()
-      await this.#lease?.abandon()
+      await this.#lease?.abandon({ keepsFile: this.#wasSynced })
     })
   }
 
@@ -327,6 +329,8 @@ export class RandomWriter {
   async #commit(): Promise<void> {
     const extents = this.#blocks?.extents
     if (extents === undefined || extents.length === 0) return
+    // They may take the place of bytes that were synced.
+    await this.#blocks?.sync()
     await this.#taking(() => this.#leased().commit(extents, {}))
   }
 

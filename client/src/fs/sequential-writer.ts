@@ -209,7 +209,10 @@ export class SequentialWriter {
   }
 
   async #commit(blocks: BlockAppender): Promise<void> {
-    await (this.#file as LeasedFile).commit(blocks.extents, { signal: this.#signal })
+    const file = this.#file as LeasedFile
+    // The first extents take the place of the inline bytes.
+    if (file.status.flags & FLAG.inline) await blocks.sync()
+    await file.commit(blocks.extents, { signal: this.#signal })
   }
 
   #check(): void {

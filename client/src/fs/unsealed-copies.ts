@@ -41,16 +41,13 @@ export class UnsealedCopies {
     if (first === undefined) return
     const { members } = first.block
     const sound = members.filter(({ nodeId }) => !failedNodes.includes(nodeId))
-    const choices = [sound, ...members.map(member => [member])].filter(choice => choice.length > 0)
-    let failure: unknown
-    for (const choice of choices) {
-      failure = await this.#seal(first, choice)
-      if (failure === undefined) {
-        this.#blocks.shift()
-        return
-      }
+    let failures: unknown[] = []
+    for (const choice of [sound, members]) {
+      // Each by itself: in a chain, one that is further already would answer for those behind it.
+      failures = await Promise.all(choice.map(member => this.#seal(first, [member])))
+      if (failures.includes(undefined)) return void this.#blocks.shift()
     }
-    throw failure
+    throw failures.at(-1)
   }
 
   async #seal({ block, length }: Unsealed, members: DatanodeAddress[]): Promise<unknown> {
