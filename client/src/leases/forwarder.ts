@@ -17,7 +17,6 @@ import {
   open,
   punch,
   releaseOrphans,
-  remove,
   stat,
   statfs,
   summary,
@@ -30,17 +29,16 @@ import type { Speaker } from '@hopbine/common/rpc/principal-handles.ts'
 import { movesAccessTime } from '@hopbine/common/rules/access-time.ts'
 import { ownCopy } from '@hopbine/common/wire/buffer-pool.ts'
 import { type Footprint, footprintOf } from './footprint.ts'
+import { ForwardedChanges, statusOf } from './forwarded-changes.ts'
 import type { LeaseKeeper } from './lease-keeper.ts'
 import { named } from './local-state.ts'
-import type { LocalDirectory, LocalInode } from './overlay.ts'
+import type { LocalInode } from './overlay.ts'
 import type { Tenure } from './tenure.ts'
 
 /** About the content of one file: their answers tell all that they change. */
 const CONTENT_METHODS: ReadonlySet<number> = new Set(
   [append, truncate, addBlock, commitExtents, complete, abandon, punch].map(({ id }) => id),
 )
-/** Tries to commit what stands before a removal while the disk is full. */
-const FREE_TRIES = 3
 /** Callers remembered at one directory. */
 const REACH_MAX = 256
 /** They change who has the file open: local calls about it wait. */
@@ -50,11 +48,13 @@ export class Forwarder {
   readonly #tenure: Tenure
   readonly #keeper: LeaseKeeper
   readonly #rpc: RpcCaller
+  readonly #changes: ForwardedChanges
 
   constructor(tenure: Tenure, keeper: LeaseKeeper, rpc: RpcCaller) {
     this.#tenure = tenure
     this.#keeper = keeper
     this.#rpc = rpc
+    this.#changes = new ForwardedChanges(tenure, keeper, rpc)
   }
 
   async call<Req, Res>(method: Method<Req, Res>, request: Req, options: RequestOptions): Promise<Res> {
@@ -64,13 +64,16 @@ export class Forwarder {
     if (options.speaker !== undefined) await this.#tenure.syncRights()
     if (method.kind !== 'write') return this.#look(method, request, footprint, options)
     if (CONTENT_METHODS.has(method.id)) return this.#changeContent(method, request, footprint, options)
-    return this.#changeNames(method, request, footprint, options)
+    return this.#changes.call(method, request, footprint, options)
   }
 
-  /** Asks whether a caller may search every directory above one, which is remembered there. */
-  async proveReach(inodeId: number, speaker: Speaker, key: string): Promise<void> {
+  /**
+   * Asks whether a caller may search every directory above one, which is remembered there. False: not now.
+   */
+  async proveReach(inodeId: number, speaker: Speaker, key: string): Promise<boolean> {
     const { overlay } = this.#tenure
     await this.#tenure.syncRights()
+    if (this.#changes.isReachChanging) return false
     const epoch = overlay.reachEpoch
     let isReachable = true
     try {
@@ -80,10 +83,11 @@ export class Forwarder {
       isReachable = false
     }
     const directory = overlay.directories.get(inodeId)
-    if (directory === undefined || overlay.reachEpoch !== epoch) return
+    if (directory === undefined || overlay.reachEpoch !== epoch) return true
     directory.reachEpoch = epoch
     if (directory.reach.size >= REACH_MAX) directory.reach.clear()
     directory.reach.set(key, isReachable)
+    return true
   }
 
   async #look<Req, Res>(
@@ -158,15 +162,11 @@ export class Forwarder {
     options: RequestOptions,
   ): Promise<Res> {
     const inode = this.#tenure.overlay.inodes.get(footprint.inodeIds[0] ?? 0)
-    if (inode === undefined) {
-      await this.#commitAbout(footprint)
-      return this.#rpc.call(method, request, options)
-    }
-    if (OPENING_METHODS.has(method.id)) {
+    if (inode !== undefined && OPENING_METHODS.has(method.id)) {
       while (inode.busy !== undefined) await inode.busy
-      return this.#whileBusy(inode, () => this.#askAndTake(inode, method, request, footprint, options))
+      return this.#whileBusy(inode, () => this.#askAndTake(method, request, footprint, options))
     }
-    return this.#askAndTake(inode, method, request, footprint, options)
+    return this.#askAndTake(method, request, footprint, options)
   }
 
   async #whileBusy<T>(inode: LocalInode, work: () => Promise<T>): Promise<T> {
@@ -181,14 +181,20 @@ export class Forwarder {
   }
 
   async #askAndTake<Req, Res>(
-    inode: LocalInode,
     method: Method<Req, Res>,
     request: Req,
     footprint: Footprint,
     options: RequestOptions,
   ): Promise<Res> {
     await this.#commitAbout(footprint)
-    const answer = await this.#rpc.call(method, request, options)
+    // Its directory may be leased only while this is under way, with the attributes of before.
+    const known = (): LocalInode | undefined => this.#tenure.overlay.inodes.get(footprint.inodeIds[0] ?? 0)
+    const answer = await this.#rpc.call(method, request, options).catch((error: unknown) => {
+      this.#keeper.noteFailure(known(), error)
+      throw error
+    })
+    const inode = known()
+    if (inode === undefined) return answer
     const { status } = answer as { status?: FileStatus }
     if (method.id !== addBlock.id) {
       inode.content = undefined
@@ -211,7 +217,7 @@ export class Forwarder {
   }
 
   async #askAgain(inode: LocalInode): Promise<void> {
-    const status = await this.#statusOf(inodePath(inode.id))
+    const status = await statusOf(this.#rpc, inodePath(inode.id))
     if (status !== undefined) this.#take(inode, status)
   }
 
@@ -244,153 +250,5 @@ export class Forwarder {
     await queue.settled(Math.max(0, ...pending))
     for (const id of inodeIds) overlay.forgetOrphan(id)
     return this.#rpc.call(method, request, options)
-  }
-
-  /** Local calls in the directories concerned wait until what has changed there is known. */
-  async #changeNames<Req, Res>(
-    method: Method<Req, Res>,
-    request: Req,
-    footprint: Footprint,
-    options: RequestOptions,
-  ): Promise<Res> {
-    const directories = await this.#unblocked(footprint)
-    const release = block(directories)
-    try {
-      this.#markStale(footprint)
-      await this.#openWritten(footprint)
-      await (method.id === remove.id ? this.#freed() : this.#tenure.queue.sync())
-      try {
-        return await this.#rpc.call(method, request, options)
-      } finally {
-        this.#markStale(footprint)
-        await this.#seeChange(footprint, directories)
-      }
-    } finally {
-      release()
-    }
-  }
-
-  /** Everything is committed, for a call that frees space: also on a full disk. */
-  async #freed(): Promise<void> {
-    const { queue } = this.#tenure
-    for (let tries = 1; ; tries++) {
-      queue.free()
-      try {
-        return await queue.sync()
-      } catch (error) {
-        // The first ones may have been sent before, and without a word of it.
-        if (!isFsError(error, 'NO_SPACE') || tries === FREE_TRIES) throw error
-      }
-    }
-  }
-
-  /** The leased directories that a change is about, when none of them is waited for. */
-  async #unblocked(footprint: Footprint): Promise<LocalDirectory[]> {
-    for (;;) {
-      const directories = this.#directoriesOf(footprint)
-      const blocked = directories.find(directory => directory.blocked !== undefined)?.blocked
-      if (blocked === undefined) return directories
-      await blocked
-    }
-  }
-
-  #directoriesOf({ names, inodeIds }: Footprint): LocalDirectory[] {
-    const { overlay } = this.#tenure
-    const found = new Set<LocalDirectory>()
-    const add = (inode: LocalInode | undefined): void => {
-      for (const place of inode?.places ?? []) found.add(place)
-      if (inode?.directory !== undefined) found.add(inode.directory)
-    }
-    for (const { id, name } of names) {
-      const directory = overlay.directories.get(id)
-      if (directory === undefined) continue
-      found.add(directory)
-      add(directory.entries.get(name))
-    }
-    for (const id of inodeIds) add(overlay.inodes.get(id))
-    return [...found]
-  }
-
-  /** Directories that are not leased and are changed: what is known of them is not true any more. */
-  #markStale({ names }: Footprint): void {
-    for (const { id } of names) {
-      const inode = this.#tenure.overlay.inodes.get(id)
-      if (inode !== undefined && inode.directory === undefined) inode.isStale = true
-    }
-  }
-
-  /** Files that go out of sight, alone or with their directory, are open at the namenode from now on. */
-  async #openWritten({ names }: Footprint): Promise<void> {
-    const { directories } = this.#tenure.overlay
-    const moved = names.flatMap(({ id, name }) => directories.get(id)?.entries.get(name) ?? [])
-    const inodes = moved.flatMap(inode => [inode, ...(inode.directory?.entries.values() ?? [])])
-    for (const inode of inodes) if (inode.isOpenHere) await this.#keeper.upgrade(inode)
-  }
-
-  /** What cannot be looked at again is not known any more, and given back. */
-  async #seeChange(footprint: Footprint, directories: readonly LocalDirectory[]): Promise<void> {
-    try {
-      await this.#lookAgain(footprint, directories)
-    } catch (error) {
-      if (!isFsError(error)) throw error
-      void this.#keeper.giveBack(directories)
-    }
-  }
-
-  async #lookAgain({ names, inodeIds }: Footprint, directories: readonly LocalDirectory[]): Promise<void> {
-    const { overlay } = this.#tenure
-    const isHeld = (directory: LocalDirectory): boolean =>
-      !this.#tenure.isOver && overlay.directories.get(directory.id) === directory
-    for (const { id, name } of names) {
-      const directory = directories.find(one => one.id === id)
-      if (directory === undefined || !isHeld(directory)) continue
-      const status = await this.#statusOf(`${inodePath(id)}/${name}`)
-      if (isHeld(directory)) this.#replace(directory, name, status)
-    }
-    const others = new Set([...inodeIds, ...directories.map(({ id }) => id)])
-    for (const id of others) {
-      const inode = overlay.inodes.get(id)
-      if (inode === undefined) continue
-      inode.isPlain = false
-      const status = await this.#statusOf(inodePath(id))
-      if (status !== undefined) inode.status = status
-    }
-    overlay.reachEpoch += 1
-  }
-
-  #replace(directory: LocalDirectory, name: string, status: FileStatus | undefined): void {
-    const { overlay } = this.#tenure
-    const known = directory.entries.get(name)
-    if (known !== undefined && known.id !== status?.id) {
-      if (known.directory !== undefined && status === undefined) overlay.release(known.directory)
-      overlay.take(directory, name)
-    }
-    if (status === undefined) return
-    const inode = overlay.inode(status)
-    inode.status = status
-    inode.isStale = false
-    inode.isPlain = false
-    inode.own = undefined
-    if (!directory.entries.has(name)) overlay.put(directory, name, inode)
-  }
-
-  async #statusOf(path: string): Promise<FileStatus | undefined> {
-    try {
-      return (await this.#rpc.call(stat, { path, followLast: false })).status
-    } catch (error) {
-      if (isFsError(error, 'NOT_FOUND') || isFsError(error, 'STALE')) return undefined
-      throw error
-    }
-  }
-}
-
-/** Answers how to let local calls go on. */
-function block(directories: readonly LocalDirectory[]): () => void {
-  const { promise: until, resolve: done } = Promise.withResolvers<void>()
-  for (const directory of directories) directory.blocked = until
-  return () => {
-    // A recall that came meanwhile goes on waiting for its own end.
-    for (const directory of directories) if (directory.blocked === until) directory.blocked = undefined
-    done()
   }
 }

@@ -1,4 +1,13 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mkdir } from '@hopbine/common/protocol/metadata.ts'
@@ -116,4 +125,22 @@ t.test('a journal begins anew when nothing waits, and is written anew with what 
   t.equal(existsSync(path), false)
   t.same(pathsIn(kept), ['/e'])
   t.end()
+})
+
+t.test('an operation that could not be written down is not waited for', async t => {
+  const { journal, queue } = begin('refused')
+  t.capture(journal, 'added', () => {
+    throw new Error('full')
+  })
+  t.throws(() => add(queue, '/a'), /full/)
+  t.ok(queue.isSettled(queue.lastTicket))
+})
+
+t.test('a journal that cannot be written anew goes on as it was', async t => {
+  const { path, journal, queue } = begin('stays')
+  add(queue, '/a')
+  symlinkSync('/dev/full', `${path}.new`)
+  t.throws(() => journal.rewrite(0, queue.uncommitted))
+  add(queue, '/b')
+  t.same(pathsIn(path), ['/a', '/b'])
 })

@@ -148,14 +148,25 @@ export class Journal implements StepLog {
   /** A new file takes the place of this one, with what is not committed only. */
   rewrite(applied: number, steps: readonly QueuedStep[]): void {
     const next = `${this.path}.new`
-    const old = this.#fd
-    this.#fd = openEmpty(next)
-    this.#bytes = 0
-    this.#writeHead(applied)
-    for (const step of steps) this.#unwritten.push(step)
-    this.writeDown()
-    renameSync(next, this.path)
-    closeSync(old)
+    const old = { fd: this.#fd, bytes: this.#bytes, unwritten: this.#unwritten }
+    try {
+      this.#fd = openEmpty(next)
+      this.#bytes = 0
+      this.#writeHead(applied)
+      this.#unwritten = [...steps]
+      this.writeDown()
+      renameSync(next, this.path)
+    } catch (error) {
+      if (this.#fd !== old.fd) closeSync(this.#fd)
+      rmSync(next, { force: true })
+      this.#fd = old.fd
+      this.#bytes = old.bytes
+      this.#unwritten = old.unwritten
+      // The old one serves until there is room.
+      if (isFsError(error, 'NO_SPACE') || (error as NodeJS.ErrnoException).code === 'ENOSPC') return
+      throw error
+    }
+    closeSync(old.fd)
   }
 
   /** Nothing more comes; the file stays. */

@@ -9,7 +9,7 @@ t.test('the oldest content goes, but never before it is committed', async t => {
   const content = Buffer.alloc(KEPT_BYTES_MAX / 4)
   const inodes: LocalInode[] = []
   const keepOne = (): void => {
-    const inode = new LocalInode({ ...fileStatus.missing, id: inodes.length, nlink: inodes.length })
+    const inode = new LocalInode({ ...fileStatus.missing, id: inodes.length })
     inodes.push(inode)
     kept.keep(inode, content)
   }
@@ -18,5 +18,5 @@ t.test('the oldest content goes, but never before it is committed', async t => {
   t.same(known(), [0, 1, 2, 3, 4])
   isSettled = true
   keepOne()
-  t.same(known(), [0, 3, 4, 5], 'that of a file without a name never is')
+  t.same(known(), [3, 4, 5])
 })

@@ -17,8 +17,7 @@ export class KeptContent {
   keep(inode: LocalInode, content: Uint8Array): void {
     this.forget(inode)
     inode.content = content
-    // What is written into a file without a name is nowhere else, and goes with its last descriptor.
-    if (content.length === 0 || inode.status.nlink === 0) return
+    if (content.length === 0) return
     this.#lengths.set(inode, FILE_BYTES + content.length)
     this.#bytes += FILE_BYTES + content.length
     if (this.#bytes > KEPT_BYTES_MAX) this.#makeRoom()

@@ -26,6 +26,8 @@ const REFUSALS_MAX = 65_536
 const FAILED_RETRY_MS = 1_000
 /** Between two tries to hand in what others wait for, in milliseconds. */
 const PAUSE_MS = 100
+/** Failures that do not say whether the namenode did what was asked. */
+const UNDECIDED_CODES = ['UNAVAILABLE', 'TIMED_OUT', 'NOT_LEADER', 'SESSION_EXPIRED'] as const
 
 export interface KeeperParts {
   readonly tenure: Tenure
@@ -145,6 +147,8 @@ export class LeaseKeeper {
       principal: tenure.self,
       time: tenure.time(),
       about: [],
+      // Written down before it is sent, however often that has to be tried.
+      isOfOpenFile: true,
     })
     this.#lastRelease = tenure.queue.lastTicket
   }
@@ -225,11 +229,22 @@ export class LeaseKeeper {
     }
   }
 
+  /**
+   * After a change that may have been made or not, nothing is known of the inode: its directories go back.
+   */
+  noteFailure(inode: LocalInode | undefined, error: unknown): void {
+    if (inode === undefined || !UNDECIDED_CODES.some(code => isFsError(error, code))) return
+    void this.giveBack([...new Set(inode.places)])
+  }
+
   async #openAtServer(inode: LocalInode): Promise<void> {
     const { tenure, rpc } = this.#parts
     await Promise.resolve()
     if (!tenure.queue.isSettled(inode.pending)) await tenure.queue.sync(inode.pending)
-    const { status } = await rpc.call(append, { path: inodePath(inode.id) })
+    const { status } = await rpc.call(append, { path: inodePath(inode.id) }).catch((error: unknown) => {
+      this.noteFailure(inode, error)
+      throw error
+    })
     inode.isOpenHere = false
     inode.draft = undefined
     inode.own = undefined

@@ -51,6 +51,8 @@ const REOPEN_MS = 1_000
 const LOST_INODES_MAX = 100_000
 /** Inodes named in the log line about a loss. */
 const NAMED_MAX = 100
+/** Stands among the lost inodes for whoever syncs everything next. */
+const ANY_INODE = -1
 const NO_OPTIONS: RequestOptions = {}
 
 /** One queue with what works on it. */
@@ -173,7 +175,7 @@ export class LeasedNamespace implements MountClient {
     if (this.#lost.size > 0) this.#tellLoss(method, request)
     const term = this.#term
     const local = LOCAL.get(method.id) as Local<Req, Res> | undefined
-    if (term === undefined || local === undefined) return Detour.forward
+    if (term === undefined || term.tenure.isOver || local === undefined) return Detour.forward
     const { tenure } = term
     if (!tenure.isAlive) return Detour.wait(this.#renew())
     const outcome = local(tenure, request, speaker === undefined ? this.#self : this.#callerOf(speaker))
@@ -203,7 +205,7 @@ export class LeasedNamespace implements MountClient {
     }
     this.counters.forwarded += 1
     const term = this.#term
-    if (term === undefined) return this.#rpc.call(method, request, options)
+    if (term === undefined || term.tenure.isOver) return this.#rpc.call(method, request, options)
     return term.forwarder.call(method, request, options)
   }
 
@@ -219,8 +221,7 @@ export class LeasedNamespace implements MountClient {
     const id = detour.inodeIds[0] ?? 0
     if (detour.kind === 'reach') {
       const { speaker } = options
-      if (speaker !== undefined) await term.forwarder.proveReach(id, speaker, this.#callerOf(speaker).key)
-      return speaker !== undefined
+      return speaker !== undefined && term.forwarder.proveReach(id, speaker, this.#callerOf(speaker).key)
     }
     const inode = term.tenure.overlay.inodes.get(id)
     if (detour.kind === 'content') return inode !== undefined && term.readAhead.fetch(inode)
@@ -234,7 +235,7 @@ export class LeasedNamespace implements MountClient {
    * whose changes were lost.
    */
   async sync(inodeId?: number): Promise<void> {
-    if (inodeId !== undefined && this.#lost.delete(inodeId)) throw lostError()
+    if (this.#lost.delete(inodeId ?? ANY_INODE)) throw lostError()
     const tenure = this.#term?.tenure
     if (tenure === undefined) return
     const { queue, overlay } = tenure
@@ -350,6 +351,7 @@ export class LeasedNamespace implements MountClient {
     const { lost, kept } = tenure.fail()
     const inodes = new Set([...lost.flatMap(({ about }) => about), ...open])
     for (const id of inodes) if (this.#lost.size < LOST_INODES_MAX) this.#lost.add(id)
+    if (lost.length > 0) this.#lost.add(ANY_INODE)
     this.counters.lost += 1
     this.#options.logger.error(
       { reason: reason.message, operations: lost.length, inodes: [...inodes].slice(0, NAMED_MAX), kept },

@@ -216,7 +216,8 @@ function openHere(state: LocalState, inodeId: number, purpose: Purpose = 'change
   if (inode === undefined) return Detour.forward
   const detour = hindranceOf(state, inode, purpose)
   if (detour !== undefined) return detour
-  return inode.isOpenHere ? inode : Detour.forward
+  // It may have got a name in a directory that is not leased.
+  return inode.isOpenHere && inode.isCovered ? inode : elsewhere(inode)
 }
 
 function isOpenForWriting(state: LocalState, inode: LocalInode): boolean {
@@ -243,11 +244,11 @@ function contentOf(inode: LocalInode): Uint8Array | undefined {
  */
 function setContent(state: LocalState, inode: LocalInode, content: Uint8Array): Detour | undefined {
   const { status } = inode
+  // What has no name has no place in a batch.
+  if (status.nlink === 0) return elsewhere(inode)
   const time = state.time()
-  if (status.nlink > 0) {
-    const detour = queueContent(state, inode, content, time)
-    if (detour !== undefined) return detour.kind === 'forward' ? elsewhere(inode) : detour
-  }
+  const detour = queueContent(state, inode, content, time)
+  if (detour !== undefined) return detour.kind === 'forward' ? elsewhere(inode) : detour
   state.kept.keep(inode, content)
   status.size = content.length
   if (content.length > 0) status.flags |= FLAG.inline

@@ -147,7 +147,7 @@ export class OperationQueue {
     const { method, request, principal, time, inodeId = 0, about, charge, isOfOpenFile = false } = next
     if (this.#failure !== undefined) throw this.#failure
     const step: QueuedStep = {
-      ticket: this.#nextTicket++,
+      ticket: this.#nextTicket,
       methodId: method.id,
       principal,
       inodeId,
@@ -161,6 +161,7 @@ export class OperationQueue {
       state: 'waiting',
     }
     this.#log.added(step)
+    this.#nextTicket += 1
     this.rooms.charge(charge)
     this.#waiting.push(step)
     this.#bytes += step.request.length

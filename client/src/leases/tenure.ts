@@ -188,7 +188,9 @@ export class Tenure implements LocalState {
 
   /** Commits everything and gives everything back. */
   async close(): Promise<void> {
-    await this.queue.sync()
+    // Programs that still have something open are answered meanwhile.
+    do await this.queue.sync()
+    while (this.queue.count > 0)
     if (this.isOver) return
     this.#end()
     this.journal.cut(this.queue.applied)

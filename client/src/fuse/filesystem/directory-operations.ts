@@ -85,8 +85,10 @@ export async function syncDirectory(
   context: MountContext,
   { header }: RequestOf<'fsyncdir'>,
 ): Promise<Reply> {
-  if (header.nodeId === ROOT_NODE) await context.syncAll()
-  else await context.parts.leases?.sync()
+  const { leases, nodes } = context.parts
+  const everything = header.nodeId === ROOT_NODE ? context.syncAll() : leases?.sync()
+  // Each directory is told of its own loss, whoever has heard of it before.
+  await Promise.all([everything, leases?.sync(nodes.inodeOf(header.nodeId))])
   return done(header)
 }
 
