@@ -27,9 +27,7 @@ export interface LogDisk {
   rename(from: string, to: string): void
 }
 
-/** The page cache makes its folios as large as the writes that fill them, and each sync walks a whole one. */
-const ZEROS = Buffer.alloc(64 * 1024)
-const ZEROS_PER_SYNC_BYTES = 1024 * 1024
+const ZEROS = Buffer.alloc(2 * 1024 * 1024)
 
 export function realLogDisk(folder: string): LogDisk {
   fs.mkdirSync(folder, { recursive: true })
@@ -42,7 +40,7 @@ export function realLogDisk(folder: string): LogDisk {
         for (let at = 0; at < bytes; at += ZEROS.length) {
           await handle.write(ZEROS, 0, Math.min(ZEROS.length, bytes - at), at)
           // Piece by piece: a commit waits for whatever the disk is writing.
-          if (at % ZEROS_PER_SYNC_BYTES === 0) await handle.datasync()
+          await handle.datasync()
         }
         await handle.sync()
       } finally {
