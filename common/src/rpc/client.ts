@@ -217,7 +217,7 @@ export class RpcClient implements RpcCaller {
         if (principal === undefined || !connection.isOpen) throw new FsError('UNAVAILABLE')
         if (sequence > 0 && sentAtMs > 0 && Date.now() - sentAtMs > RESEND_MS)
           throw outcomeUnknown(method.name)
-        sentAtMs = Date.now()
+        sentAtMs ||= Date.now()
         const behind = sequence === 0 ? 0 : sequence - this.#oldestUnanswered(sequence)
         for (const before of this.#before) before(method.id, request)
         return await connection.call(method, request, { sequence, behind, principal })

@@ -69,8 +69,9 @@ export function dropLease(tx: Tx, inodeId: number): void {
  */
 export function endLease(tx: Tx, context: CommandContext, row: EntryRow): void {
   if ((row.flags & ENTRY_FLAG.open) === 0) return
-  if (tx.sessions.mayHaveBlocks(row.id)) {
-    releaseUnusedBlocks(tx, context, row.id)
+  if (tx.sessions.mayHaveBlocks(row.id)) releaseUnusedBlocks(tx, context, row.id)
+  // A file with a reserved block was made closed, and opened afterwards.
+  if (row.generation > 1) {
     for (const blockId of tx.tombstones.reservedFor(row.id, context.seconds))
       giveUpBlock(tx, context, blockId)
   }

@@ -20,4 +20,5 @@ export function giveUpBlock(tx: Tx, context: CommandContext, blockId: number): v
 export function takeReservedBlock(tx: Tx, blockId: number, inodeId: number): void {
   tx.tombstones.delete(blockId)
   tx.blocks.insert(blockId, inodeId)
+  tx.sessions.blockAdded(inodeId)
 }

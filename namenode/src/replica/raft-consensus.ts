@@ -293,9 +293,12 @@ export class RaftConsensus implements Consensus {
     this.#events.onDeposed?.(this.leader)
   }
 
-  /** Resolves when nothing is in flight any more. */
+  /** Resolves when nothing is in flight any more, but what waits for room: that was never promised. */
   async idle(): Promise<void> {
-    while (this.#writer.isBusy || this.#hasUnsaved) await new Promise(resolve => setImmediate(resolve))
+    while (this.#writer.isBusy || this.#hasUnsaved) {
+      if (this.#writer.giveUpWaiting()) return
+      await new Promise(resolve => setImmediate(resolve))
+    }
   }
 
   get #hasUnsaved(): boolean {
@@ -329,7 +332,12 @@ export class RaftConsensus implements Consensus {
   }
 
   #send(messages: readonly Message[]): void {
-    for (const message of messages) this.#group?.send(message)
+    const { appliable } = this.#core
+    for (const message of messages) {
+      // No follower may show a reader what this leader, whose own disk lags, has not applied.
+      const isAhead = 'commit' in message && message.commit > appliable
+      this.#group?.send(isAhead ? { ...message, commit: appliable } : message)
+    }
     if (messages.length > 0) this.#group?.flush?.()
   }
 

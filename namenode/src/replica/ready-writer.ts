@@ -49,6 +49,7 @@ export class ReadyWriter {
   readonly #queue: Job[] = []
   #vote: HardState
   #isBusy = false
+  #cancelWaiting: (() => void) | undefined
 
   constructor(options: ReadyWriterOptions) {
     this.#options = options
@@ -64,6 +65,12 @@ export class ReadyWriter {
     const frames = ready.entries.length === 0 ? [] : this.#options.batches.take(ready.entries)
     this.#queue.push({ ready, frames, from: ready.entries[0]?.index, hasBegun: false })
     if (!this.#isBusy) this.#begin()
+  }
+
+  /** True if it waits for room; it then writes nothing ever again. */
+  giveUpWaiting(): boolean {
+    this.#cancelWaiting?.()
+    return this.#cancelWaiting !== undefined
   }
 
   #begin(): void {
@@ -117,6 +124,7 @@ export class ReadyWriter {
 
   #rollAnd(jobs: readonly Job[], from: number): void {
     const { log, timers, waitsForRoom, onFailed, onWaiting } = this.#options
+    this.#cancelWaiting = undefined
     log.roll().then(
       () => this.#write(jobs, from, true),
       (error: Error) => {
@@ -124,7 +132,7 @@ export class ReadyWriter {
         if (!isFsError(error)) return onFailed(error)
         if (!waitsForRoom) return this.#sync(jobs, error)
         onWaiting(error)
-        timers.after(ROOM_MS, () => this.#rollAnd(jobs, from))
+        this.#cancelWaiting = timers.after(ROOM_MS, () => this.#rollAnd(jobs, from))
       },
     )
   }

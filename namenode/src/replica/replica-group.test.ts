@@ -226,3 +226,35 @@ t.test('more of the log is kept while a snapshot is on its way', async t => {
     await group.tick(3)
   }
 })
+
+t.test('no follower applies what its leader has not', async t => {
+  const group = new ReplicaGroup()
+  await group.open()
+  const { replica, disk } = await group.leader()
+  await group.tick(2)
+  const stalled: (() => void)[] = []
+  disk.schedule = end => stalled.push(end)
+  replica.propose(mkdirCommand('/a', 1), () => undefined, t.error)
+  await group.tick(4)
+  t.ok(replica.consensus.committed > replica.machine.appliedIndex, 'the followers are a majority')
+  t.ok(replica.isPending(CLIENT, 1))
+  t.equal(new Set(group.hashes()).size, 1)
+  for (const end of stalled) end()
+  await group.tick(4)
+  t.notOk(replica.isPending(CLIENT, 1))
+  t.equal(new Set(group.hashes()).size, 1)
+})
+
+t.test('a member that waits for room on its disk can be stopped', async t => {
+  const group = new ReplicaGroup()
+  await group.open()
+  const { id, replica } = await group.leader()
+  const full = group.members.get((id % 3) + 1) as Member
+  full.disk.failPrepare = new Error('full')
+  for (let sequence = 1; sequence <= 15; sequence++) {
+    replica.propose(mkdirCommand('/a'.repeat(25_000), sequence), () => undefined, t.error)
+    await group.tick(1)
+  }
+  t.ok(full.replica.log.lastIndex < replica.log.lastIndex)
+  await t.resolves(full.replica.stop())
+})

@@ -66,7 +66,9 @@ t.test('after a failed fsync nothing is answered any more and the process is tol
   replica.propose(mkdirCommand('/a', 1), () => answered.push('a'), t.fail)
   await turns(10)
   disk.failSync = undefined
-  replica.propose(mkdirCommand('/b', 2), () => answered.push('b'), t.fail)
+  t.throws(() => replica.propose(mkdirCommand('/b', 2), () => answered.push('b'), t.fail), {
+    code: 'UNAVAILABLE',
+  })
   await turns(10)
   t.match(fatal, [{ message: 'EIO' }])
   t.same(answered, [])

@@ -190,6 +190,13 @@ export class Replica {
     return this.#pending.length
   }
 
+  /** Whether a session's write is among them. It looks at each. */
+  isPending(clientId: string, sequence: number): boolean {
+    return this.#pending.some(
+      ({ command: { envelope } }) => envelope.sequence === sequence && envelope.clientId === clientId,
+    )
+  }
+
   /**
    * Puts a command into the log; `done` gets the answer when it is committed and applied. Throws BUSY,
    * FRAME_TOO_LARGE, and VERSION_MISMATCH for a command that not all members know.
@@ -199,6 +206,7 @@ export class Replica {
     done: (reply: Reply, index: number) => void,
     refused: (error: FsError) => void,
   ): void {
+    if (this.#stopped) throw new FsError('UNAVAILABLE', 'the replica has stopped')
     const { name, since } = command.operation.method
     if (this.#options.group !== undefined && !isAllowed(since, this.state.roster.version)) {
       throw new FsError('VERSION_MISMATCH', `${name} needs cluster version ${since}: upgrade all namenodes`)

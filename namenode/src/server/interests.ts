@@ -106,6 +106,7 @@ export class Interests {
   /** The next start need not wait if nobody has anything cached now. */
   stop(): void {
     this.#state.watchers.delete(this.#watcher)
+    for (const { cancelEnd } of this.#sessions.values()) cancelEnd?.()
     if (this.#held === undefined && this.#sessions.size === 0) this.#mark.clear()
   }
 

@@ -116,7 +116,7 @@ export class RunningNamenode {
     await this.#handOverBeforeStop()
     this.#isStopping = true
     this.door.care.stop()
-    const parts = this.door.leading
+    const parts = this.door.follow()
     if (parts !== undefined) endLeadership(parts)
     // In the same turn: nothing may be served by a leadership that has ended.
     await this.#server.close()
@@ -127,6 +127,7 @@ export class RunningNamenode {
   async #begin(leadership: number): Promise<void> {
     const { members, replica, folder, logger } = this.#foundation
     if (members !== undefined) await inheritMarks(replica, folder, logger)
+    if (leadership !== this.#leaderships || this.#isStopping) return
     const parts = beginLeadership(this.#config, this.#foundation)
     await parts.housekeeping.checkSpace()
     if (leadership !== this.#leaderships || this.#isStopping) return endLeadership(parts)

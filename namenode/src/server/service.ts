@@ -47,7 +47,7 @@ export class Service {
     const read = READ_OPERATIONS.get(header.method)
     if (read !== undefined) return this.#auditedRead(read, connection, header, payload)
     const write = WRITE_OPERATIONS.get(header.method)
-    if (write !== undefined) return this.#write(write, connection, header, payload)
+    if (write !== undefined) return this.#writeOnce(write, connection, header, payload)
     const session = this.#sessionMethods.get(header.method)
     if (session === undefined) throw new FsError('UNKNOWN_METHOD', `no method ${header.method}`)
     this.#session(session, connection, header, payload)
@@ -129,6 +129,22 @@ export class Service {
       connection.respondWith(header, writer => operation.respond?.(state, request, context, writer))
     }
     this.#parts.metrics.count(method.name)
+  }
+
+  /** A write that was sent again is not refused while its first copy may still be committed. */
+  #writeOnce(
+    operation: WriteOperation,
+    connection: ServerConnection,
+    header: RequestHeader,
+    payload: Reader,
+  ): void {
+    try {
+      this.#write(operation, connection, header, payload)
+    } catch (error) {
+      const isFinal = isFsError(error) && error.retry === 'never'
+      if (!isFinal || !this.#parts.replica.isPending(connection.clientId, header.sequence)) throw error
+      throw new FsError('BUSY', 'this write is under way')
+    }
   }
 
   #write(

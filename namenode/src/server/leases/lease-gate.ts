@@ -57,6 +57,7 @@ export class LeaseGate {
   #ended: number[] = []
   /** Queues that lost their leases since the start. */
   revoked = 0
+  readonly #onDropped = (inodeId: number, queueId: string): void => this.#dropped(inodeId, queueId)
 
   constructor(options: LeaseGateOptions) {
     this.#options = options
@@ -70,7 +71,7 @@ export class LeaseGate {
       revoke: queueId => this.#revoke(queueId),
       waited: ms => this.waits.add(ms),
     })
-    options.replica.state.leases.onDropped = (inodeId, queueId) => this.#dropped(inodeId, queueId)
+    options.replica.state.leases.onDropped = this.#onDropped
   }
 
   /** Directories leased. */
@@ -102,7 +103,9 @@ export class LeaseGate {
 
   stop(): void {
     this.#recalls.stop()
-    this.#options.replica.state.leases.onDropped = undefined
+    const { leases } = this.#options.replica.state
+    // The next leadership may have begun.
+    if (leases.onDropped === this.#onDropped) leases.onDropped = undefined
   }
 
   /** The connection speaks for the queue. Answers its last operation applied; NOT_FOUND, LEASE_LOST. */

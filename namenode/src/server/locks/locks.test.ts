@@ -163,7 +163,10 @@ t.test('after a restart sessions keep what they held, and others wait until they
     { inodeId: 5, delegation: 0, locks: [piece('1', 'w')] },
     { inodeId: 6, delegation: own.delegation, locks: [] },
   ]
+  const { incarnation } = a
   t.same(await a.openAgain(claims), [])
+  a.incarnation = incarnation
+  t.same(await a.openAgain(claims), [], 'also if the answer got lost')
   t.match(await fast, { outcome: refused })
   t.match(await patient, { outcome: granted })
   t.match(await a.lock(6, piece('1', 'w')), { outcome: delegated, delegation: own.delegation })

@@ -3,6 +3,7 @@
  * session may decide for itself is said by `InodeDecisions`; requests of others wait until it has given that
  * back, or its time is over.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { HeldLock, LockKind, LockPlace, WaitEnd, Waiter } from '@hopbine/common/locks/lock-queue.ts'
@@ -83,10 +84,11 @@ export class Locks {
   ): ResponseOf<typeof openLocks> | Promise<ResponseOf<typeof openLocks>> {
     const { incarnation, inodes, opened } = request
     const known = this.#sessions.find(connection.clientId)
-    if (known !== undefined && known.incarnation === incarnation) {
-      this.#sessions.caller(connection, incarnation)
+    const repeated = isDeepStrictEqual(known?.reclaim?.request, request) ? known?.reclaim : undefined
+    if (known !== undefined && (known.incarnation === incarnation || repeated !== undefined)) {
+      this.#sessions.caller(connection, known.incarnation)
       for (const inodeId of known.delegated) this.#remind(inodeId)
-      return { incarnation, lost: [] }
+      return { incarnation: known.incarnation, lost: repeated?.lost ?? [] }
     }
     requirePieces(
       inodes.flatMap(({ locks }) => locks),
@@ -102,6 +104,7 @@ export class Locks {
     for (const inodeId of opened.slice(0, OPENS_MAX)) this.#sessions.open(session, inodeId)
     this.#grace.heard(connection.clientId)
     const answer = { incarnation: session.incarnation, lost: lost.map(({ inodeId }) => inodeId) }
+    if (isAwaited) session.reclaim = { request, lost: answer.lost }
     return session.remembered?.then(() => answer) ?? answer
   }
 
