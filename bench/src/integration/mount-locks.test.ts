@@ -41,6 +41,16 @@ async function isWaiting(work: Promise<unknown>): Promise<boolean> {
   return (await Promise.race([work, sleep(300, 'waiting')])) === 'waiting'
 }
 
+t.test('what was written under a lock is saved before the lock is made weaker', async t => {
+  const [here, there] = await three(t, 'weaker')
+  await here.posix(WRITE)
+  const read = there.posix({ type: 'r', wait: true }).then(() => there.read())
+  t.ok(await isWaiting(read))
+  await here.write('written')
+  await here.posix(READ)
+  t.equal(await read, 'written')
+})
+
 t.test('byte ranges exclude each other across mounts, are split, and are told', async t => {
   const [here, there, beside] = await three(t, 'ranges')
   t.equal(await here.posix({ type: 'w', start: 0, length: 100 }), 'ok')

@@ -47,7 +47,7 @@ export class ForwardedChanges {
   ): Promise<Res> {
     const footprint = await this.#withVictim(method.id, request, named)
     const { directories, release } = await this.#block(footprint)
-    const reach = REACH_METHODS.has(method.id) ? 1 : 0
+    const reach = REACH_METHODS.has(method.id) && this.#mayConcernDirectory(footprint) ? 1 : 0
     this.#reachChanges += reach
     this.#tenure.overlay.reachEpoch += reach
     try {
@@ -64,6 +64,16 @@ export class ForwardedChanges {
       this.#reachChanges -= reach
       release()
     }
+  }
+
+  #mayConcernDirectory({ names, inodeIds }: Footprint): boolean {
+    const { inodes, directories } = this.#tenure.overlay
+    return (
+      inodeIds.some(id => inodes.get(id)?.isDirectory !== false) ||
+      names.some(
+        ({ id, name }) => !directories.has(id) || directories.get(id)?.entries.get(name)?.isDirectory,
+      )
+    )
   }
 
   /** A leased directory that is removed, or replaced, is concerned also where its parent is not leased. */
@@ -168,16 +178,21 @@ export class ForwardedChanges {
       inode.isPlain = false
       const status = await statusOf(this.#rpc, inodePath(id))
       if (status !== undefined) inode.status = status
-      else if (inode.directory !== undefined && isHeld(inode.directory)) overlay.release(inode.directory)
+      else if (inode.directory !== undefined && isHeld(inode.directory)) this.#removed(inode.directory)
     }
     overlay.reachEpoch += 1
+  }
+
+  #removed(directory: LocalDirectory): void {
+    this.#tenure.overlay.release(directory)
+    this.#tenure.queue.rooms.doubt(directory.quotaRoot)
   }
 
   #replace(directory: LocalDirectory, name: string, status: FileStatus | undefined): void {
     const { overlay } = this.#tenure
     const known = directory.entries.get(name)
     if (known !== undefined && known.id !== status?.id) {
-      if (known.directory !== undefined && status === undefined) overlay.release(known.directory)
+      if (known.directory !== undefined && status === undefined) this.#removed(known.directory)
       overlay.take(directory, name)
     }
     if (status === undefined) return

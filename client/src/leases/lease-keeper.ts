@@ -257,7 +257,9 @@ export class LeaseKeeper {
     const { tenure } = this.#parts
     while (!tenure.isOver && inode.isOpenHere) {
       try {
-        return await this.upgrade(inode)
+        // It may only have waited for another call.
+        await this.upgrade(inode)
+        continue
       } catch (error) {
         if (!isFsError(error)) throw error
         if (isFinal(error)) inode.isOpenHere = false

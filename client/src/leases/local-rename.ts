@@ -1,8 +1,10 @@
 /** Renaming within leased directories: what the namenode's `rename` does, on the overlay. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { parseInodePath } from '@hopbine/common/protocol/inode-path.ts'
 import { RENAME, rename } from '@hopbine/common/protocol/metadata.ts'
 import type { RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
+import { FLAG } from '@hopbine/common/protocol/types.ts'
 import { EXECUTE, WRITE } from '@hopbine/common/rules/permission.ts'
 import { Detour } from './detour.ts'
 import { addName, alreadyExists, countEntry, dropName, setChanged } from './local-names.ts'
@@ -71,7 +73,7 @@ function bothPlaces(
   return target instanceof Detour ? target : [source, target]
 }
 
-/** False when it is not known here whether a directory would come below itself. */
+/** False when it is not known here whether a directory may move, or would come below itself. */
 function requireMovable({ directory, inode }: Place, to: LocalDirectory, caller: LocalCaller): boolean {
   requireRemovable(directory, caller, inode.status.owner)
   if (!inode.isDirectory) return true
@@ -82,6 +84,7 @@ function requireMovable({ directory, inode }: Place, to: LocalDirectory, caller:
     isClear ||= above.has(at)
   }
   // A directory that gets another parent changes its `..`.
+  if (directory !== to && inode.status.flags & FLAG.accessAcl) return false
   if (directory !== to) requireRight(inode.status, caller, WRITE)
   return isClear
 }

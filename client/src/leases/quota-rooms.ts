@@ -77,6 +77,14 @@ export class QuotaRooms {
     this.#reserveOf(quotaRoot).reserved = room
   }
 
+  /**
+   * A lease ended outside a batch, and with the last one goes the reserve: it counts again when it is told.
+   */
+  doubt(quotaRoot: number): void {
+    const reserve = this.#reserves.get(quotaRoot)
+    if (reserve !== undefined) reserve.reserved = NOTHING
+  }
+
   /** A batch was applied: this is set aside now, at these quotas only. `asked`: what it asked for. */
   told(rooms: readonly Charge[], asked: Room): void {
     const isAsked = asked.names + asked.diskBytes > 0

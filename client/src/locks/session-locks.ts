@@ -184,6 +184,10 @@ export class SessionLocks {
         await this.#giveBack(state, state.delegation)
         return 'wait'
       }
+      // A lock that is made weaker lets others in, and so may one of flock(2) that is asked for anew.
+      const mayWeaken = ask.wanted.type === 0 || ask.place.kind === LOCK_KIND.flock
+      if (mayWeaken && this.#holds(ask.place, ask.wanted.owner, ask.wanted))
+        await this.#files.settle(state.inodeId)
       const answer = await this.#requests.lock(ask, { wait: false, delegate: state.waits === 0 })
       if (answer.outcome === rpc.LOCK_OUTCOME.delegated) {
         state.delegation = answer.delegation
@@ -224,7 +228,9 @@ export class SessionLocks {
     }
     // One that could not be made stronger is lost, as in the table.
     if (place.kind === LOCK_KIND.flock && answer.outcome !== full) {
-      this.#table.unlock(place, wanted.owner, WHOLE_FILE)
+      // A request that was cancelled may never have got to that table.
+      if (answer.outcome === cancelled) await this.#unlockInTurn(state, place, wanted.owner, WHOLE_FILE)
+      else this.#table.unlock(place, wanted.owner, WHOLE_FILE)
     }
     if (answer.outcome === deadlock) return 'deadlock'
     if (answer.outcome === cancelled) return 'cancelled'
