@@ -49,7 +49,7 @@ function openHere(context: MountContext, { header, body }: RequestOf<'open'>): R
   const { flags, openFlags } = body
   const { session, cache, leases } = context.parts
   const isPlain = (flags & (O_ACCESS_MODE | O_TRUNC | FOR_EXECUTION)) === O_RDONLY && openFlags === 0
-  if (leases === undefined || !isPlain || context.removals.isGoing(header.nodeId)) return undefined
+  if (leases === undefined || !isPlain || !context.removals.isUndisturbed(header.nodeId)) return undefined
   const stamp = cache.stamp()
   const map = FileMap.openNow(session, context.as(header), context.path(header.nodeId))
   if (map === undefined) return undefined

@@ -3,8 +3,7 @@
  * sees to that between sessions; within one, a removal says what is to be kept.
  */
 import { FsError } from '@hopbine/common/base/errors.ts'
-import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
-import { releaseOrphans, stat } from '@hopbine/common/protocol/metadata.ts'
+import { releaseOrphans } from '@hopbine/common/protocol/metadata.ts'
 import { hashOfPlace } from './hashes.ts'
 import type { MountContext } from './mount-context.ts'
 import { after } from './reply.ts'
@@ -39,26 +38,21 @@ export class Removals {
 
   /** The inode stays from before `open` asks for it. Removals that left without knowing that come first. */
   async whileOpening<T>(inodeId: number, open: () => Promise<T>): Promise<T> {
-    const { openInodes, leases } = this.#context.parts
-    if (this.isGoing(inodeId)) throw new FsError('STALE', `inode ${inodeId} was removed`)
+    const { openInodes } = this.#context.parts
+    // It was closed without a name: whoever found it before comes too late, though it may still be there.
+    if (this.#releases.has(inodeId)) throw new FsError('STALE', `inode ${inodeId} was removed`)
     openInodes.open(inodeId)
     try {
-      // Under a lease nothing is answered while a removal that concerns it is under way.
-      if (
-        this.#underWay.size > 0 &&
-        !leases?.tryLocal(stat, { path: inodePath(inodeId), followLast: false })
-      ) {
-        await Promise.allSettled(this.#underWay)
-      }
+      if (this.#underWay.size > 0) await Promise.allSettled(this.#underWay)
       return await open()
     } finally {
       openInodes.close(inodeId)
     }
   }
 
-  /** It was closed without a name: whoever found it before comes too late, though it may still be there. */
-  isGoing(inodeId: number): boolean {
-    return this.#releases.has(inodeId)
+  /** False: only `whileOpening` may open it. */
+  isUndisturbed(inodeId: number): boolean {
+    return this.#underWay.size === 0 && !this.#releases.has(inodeId)
   }
 
   /** All of them while they are few, since the last name need not be the one that we know. */
