@@ -123,7 +123,7 @@ t.test('a write whose answer may be forgotten by now is not sent again', async t
     asked += 1
     // The machine slept before the answer came.
     const now = Date.now
-    const later = now() + (asked === 3 ? 400_000 : 200_000)
+    const later = now() + 120_000
     Date.now = () => later
     t.teardown(() => {
       Date.now = now
@@ -133,5 +133,5 @@ t.test('a write whose answer may be forgotten by now is not sent again', async t
   const client = new RpcClient({ address: { path } })
   t.teardown(() => client.close())
   await t.rejects(client.call(make, {}), { code: 'SESSION_EXPIRED', message: /make was sent over 5 minutes/ })
-  t.equal(asked, 3, 'younger ones are')
+  t.equal(asked, 3, 'younger ones are; the time counts from the first try')
 })

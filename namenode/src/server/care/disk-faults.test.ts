@@ -10,7 +10,6 @@ import {
   renameSync,
   rmSync,
   statfsSync,
-  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -144,16 +143,11 @@ t.test(
   { skip },
   async t => {
     const config = { ...WATCHED, reserveBytes: 24 * MIB }
-    const { group, make, find, inShard } = await started(t, config)
+    const { group, make, find } = await started(t, config)
     for (const [at, disk] of disks.entries()) {
       await group.stopMember(at + 1)
       moveTo(disk, group.dataDir(at + 1))
       await group.startMember(at + 1, config)
-      // Or it would take the last bytes that are left below.
-      await until(
-        'the spare segment is whole',
-        () => statSync(inShard(at + 1, 'log/spare'), { throwIfNoEntry: false })?.size === 32 * MIB,
-      )
     }
     const fill = (id: number, leftBytes: number): Promise<void> => {
       fillUp(group.dataDir(id), leftBytes)
