@@ -114,6 +114,8 @@ export class PeerLane {
         connection.close()
         throw new FsError('INVALID_ARGUMENT', `${host}:${port} belongs to cluster ${welcome.clusterId}`)
       }
+      // Its end may have come in one read with the greeting, before anybody listened for it.
+      if (!connection.isOpen) throw new FsError('UNAVAILABLE', 'the connection ended with its greeting')
       opened = connection
       connection.hold(false)
       connection.watch(SILENT_MS)

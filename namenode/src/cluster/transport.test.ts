@@ -1,4 +1,6 @@
 /** Many groups over one transport, against a real server. */
+
+import { FsError } from '@hopbine/common/base/errors.ts'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { introduceMember } from '@hopbine/common/protocol/members.ts'
 import { tellMember } from '@hopbine/common/protocol/raft.ts'
@@ -7,6 +9,7 @@ import t from 'tap'
 import { TestClock } from '../testing/test-clock.ts'
 import { until } from '../testing/until.ts'
 import { Members } from './members.ts'
+import { PeerLane } from './peer-lane.ts'
 import { Transport } from './transport.ts'
 
 const SHARDS = Array.from({ length: 100 }, (_, shard) => shard)
@@ -63,4 +66,34 @@ t.test('a hundred groups share two connections, and their heartbeats arrive in o
   await server.close()
   await until('every group knows of the end', () => gone.size === SHARDS.length)
   t.equal(transport.versionOf(0, 2), 0)
+})
+
+t.test('a lane that is sent away right behind the greeting connects again', async t => {
+  let greetings = 0
+  const server: RpcServer = new RpcServer({
+    clusterId: 'c',
+    authenticate() {
+      // As a leader does that is deposed at this moment: both arrive in one read.
+      if (greetings++ === 0) queueMicrotask(() => server.refuse(new FsError('NOT_LEADER'), () => false))
+      return { user: 'u', groups: ['u'], superuser: true }
+    },
+    index: () => 0,
+    dispatch: () => undefined,
+    closed: () => undefined,
+    report: () => undefined,
+  })
+  const peer = { host: '127.0.0.1', port: await server.listenTcp('127.0.0.1', 0) }
+  const lane = new PeerLane({
+    peer,
+    token: '',
+    tls: undefined,
+    clusterId: 'c',
+    queuedBytesMax: 1,
+    onChange: () => undefined,
+  })
+  t.teardown(() => {
+    lane.close()
+    return server.close()
+  })
+  await t.resolves(until('it is open again', () => greetings > 1 && lane.connection?.isOpen === true))
 })
