@@ -1,4 +1,5 @@
 /** Reads a range of a block's data, and verifies every chunk that it touches. */
+import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { CHECKSUM_CHUNK_BYTES } from '@hopbine/common/base/limits.ts'
 import { chunkStart } from '@hopbine/common/wire/chunk-crc.ts'
@@ -23,6 +24,7 @@ export async function readVerified(
 ): Promise<{ bytes: Buffer; crcs: number[] }> {
   const start = chunkStart(position)
   const stop = Math.min(length, chunkStart(end - 1) + CHECKSUM_CHUNK_BYTES)
+  assert(memory.length >= stop - start, 'too little memory would pass for a bad block')
   const whole = memory.subarray(0, stop - start)
   if ((await readAt(fd, whole, start)) < whole.length) {
     throw new FsError('CORRUPT', `block ${blockId} is shorter than ${stop} bytes`)

@@ -2,8 +2,10 @@
  * Reads every block once a day and verifies it, no faster than its limit, so that a copy that went bad is
  * found while others are still good. It runs beside the service and never holds a block longer than one read.
  */
+
 import { type FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import { PACKET_BYTES_MAX } from '@hopbine/common/protocol/block.ts'
+import { chunkStart } from '@hopbine/common/wire/chunk-crc.ts'
 import type { BlockStore } from './block-store.ts'
 import type { BlockName } from './layout.ts'
 
@@ -91,7 +93,8 @@ export class Scrubber {
     let end: number
     try {
       const view = held.file.view()
-      end = Math.min(view.length, position + PACKET_BYTES_MAX)
+      // A block that grew is gone on with inside a chunk, and all of that chunk must fit into the memory.
+      end = Math.min(view.length, chunkStart(position) + PACKET_BYTES_MAX)
       if (end <= position) return -1
       await held.file.read(view, position, end, memory).catch(error => {
         // Cut meanwhile: the view was old, and the next pass looks again.
