@@ -6,8 +6,8 @@ import { COMMANDS, type CommandRow, GROUPS, NOUNS, type NounRow } from './comman
 import { CommandError, EXIT, UsageError } from './exit.ts'
 import type { Command } from './options/command.ts'
 
-/** Threads of Node's pool in a mount: names that the kernel forgets at a time, and room for other work. */
-const MOUNT_THREADS = '16'
+/** Threads of Node's pool in a mount: for notifications that wait in the kernel, and for reads of blocks. */
+const MOUNT_THREADS = '24'
 
 const NOUN_NAMES = NOUNS.map(row => row.name)
 const GENERAL_HELP_HEAD = 'Usage: hopbine COMMAND [OPTIONS]'

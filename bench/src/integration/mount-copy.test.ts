@@ -123,6 +123,14 @@ t.test('a signal ends a copy with the count of what was done', async t => {
   t.ok(copied > 0 && (await holds('signalled', large.subarray(0, size))), `${size} bytes`)
 })
 
+t.test('large reads of blocks on this machine pass by the socket', async t => {
+  const content = large.subarray(0, 4 * MIB)
+  await client.writeFile('/top/near', content)
+  const before = (await mount.figures()).shortCircuit.bytes
+  t.ok((await fs.readFile(mount.path('near'))).equals(content))
+  t.ok((await mount.figures()).shortCircuit.bytes > before)
+})
+
 t.test('strided reads are fetched ahead, and never older than a change here or elsewhere', async t => {
   const content = Buffer.from(large.subarray(0, 4 * MIB))
   await client.writeFile('/top/strided', content)

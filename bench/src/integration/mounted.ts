@@ -36,6 +36,7 @@ export interface MountFigures {
   /** Inodes and names that the kernel was told to forget, and how often it was too busy for one name. */
   readonly invalidations: { readonly inodes: number; readonly names: number; readonly epochs: number }
   readonly serverCopiedBytes: number
+  readonly shortCircuit: { readonly bytes: number }
   readonly stridedReads: { readonly fetched: number; readonly used: number }
   /** Of directory leases; absent without them. */
   readonly leases?: Readonly<Record<string, number>>

@@ -217,12 +217,13 @@ async function fillRead(
   target: Buffer,
   call: CallOptions,
 ): Promise<void> {
-  const { blocks } = source.session
+  const { blocks, shortCircuit } = source.session
   const { offset } = read.pieces[0] as Extent
   const block = blockOf(window, read.blockId)
   const options = blockOptions(source, read.blockId, offset, call)
   if (read.isStraight) {
     const part = slice(target, step.offset, { offset, length: read.length })
+    if (await shortCircuit?.read(block, read.blockOffset, part)) return
     await readBlockInto(blocks, block, read.blockOffset, part, options)
     return
   }

@@ -2,8 +2,10 @@
  * What the parts of one `FileSystem` share: the calls to the namenode, the leases and the caller's
  * defaults.
  */
+
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { BlockPool } from '../blocks/block-pool.ts'
+import type { ShortCircuit } from '../blocks/short-circuit.ts'
 import type { LeaseRenewer } from './lease-renewer.ts'
 
 export interface Session {
@@ -11,6 +13,8 @@ export interface Session {
   readonly rpc: RpcCaller & { close?(): void }
   /** Connections to datanodes. */
   readonly blocks: BlockPool
+  /** Absent: every byte comes through a socket. */
+  readonly shortCircuit?: ShortCircuit | undefined
   readonly leases: LeaseRenewer
   /** Where relative paths start. */
   readonly home: string

@@ -11,6 +11,7 @@ import { endSession, stat } from '@hopbine/common/protocol/metadata.ts'
 import { KIND } from '@hopbine/common/protocol/types.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
 import { BlockPool } from '../blocks/block-pool.ts'
+import { ShortCircuit } from '../blocks/short-circuit.ts'
 import { connectSession } from '../fs/find-server.ts'
 import { LeaseRenewer } from '../fs/lease-renewer.ts'
 import type { ConnectOptions } from '../fs/options.ts'
@@ -68,6 +69,11 @@ export interface MountOptions {
 
 /** File range that the kernel reads ahead, in KiB: several of the largest reads, so that they overlap. */
 const READ_AHEAD_KIB = 4096
+/**
+ * Threads of Node's pool without which reads may not use it: 8 for them, and 14 that may be inside the
+ * kernel, waiting for those very reads.
+ */
+const THREADS_MIN = 22
 /** A mount that was told to end is gone after so long at the latest, in milliseconds. */
 const END_MS = 12_000
 /** Of these, how long files that are still open may take to be saved, before the unmount and after it. */
@@ -151,6 +157,7 @@ export class Mount {
       handles: handles.count,
       heldBytes: this.#context.writeMemory.bytes,
       serverCopiedBytes: this.#context.copies.serverBytes,
+      shortCircuit: this.#context.parts.session.shortCircuit?.figures,
       stridedReads: this.#context.stridedReads.figures,
       locks: this.#context.parts.locks.figures(),
       invalidations: this.#invalidator.figures(),
@@ -226,8 +233,11 @@ async function connectContext(options: MountOptions): Promise<MountContext> {
     const client =
       leases ?? (who.person === undefined ? rpc : await ProjectView.open(rpc, who.person.projectId))
     await openInodes.start()
+    const blocks = new BlockPool()
+    const hasThreads = Number(process.env.UV_THREADPOOL_SIZE) >= THREADS_MIN
+    const shortCircuit = hasThreads ? new ShortCircuit(blocks) : undefined
     return new MountContext({
-      session: { rpc: client, blocks: new BlockPool(), leases: new LeaseRenewer(rpc), home: '/', umask: 0 },
+      session: { rpc: client, blocks, shortCircuit, leases: new LeaseRenewer(rpc), home: '/', umask: 0 },
       rpc: client,
       leases,
       logger,

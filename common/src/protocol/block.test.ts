@@ -11,7 +11,7 @@ t.test('the protocol changes only together with its version', async t => {
     .slice(0, 16)
   t.same(
     [BLOCK_VERSION, digest],
-    [2, 'b9f1b734dc709dee'],
+    [3, '6f5ef7d65401cf9b'],
     'append fields, add a version line, then note the new digest',
   )
 })

@@ -10,7 +10,7 @@
  *   write → ready; then any of packet (answered by ack when written, several at once) and sync → synced; and
  *           at last seal → sealed or end → ended, which frees the connection
  *   read  → data …, the last one flagged
- *   copy  → copying …, sealed
+ *   copy  → copying …, sealed   locate → located
  *   stat  → statAnswer        list → listAnswer
  *
  * Anything may be answered by a failure, which ends the request; while it streams a write, it ends the
@@ -18,8 +18,10 @@
  * start. In a packet each one covers its chunk from the chunk's start to the packet's end, so that a chunk's
  * value grows with it; in data it covers the bytes sent.
  */
+
 import { FsError } from '../base/errors.ts'
-import { bytes, flag, int, list, record, u32, type ValueOf } from '../wire/codec.ts'
+import { CHECKSUM_CHUNK_BYTES } from '../base/limits.ts'
+import { bytes, flag, int, list, record, text, u32, type ValueOf } from '../wire/codec.ts'
 import { datanodeAddress, failure, locatedBlock } from './types.ts'
 
 /**
@@ -27,8 +29,9 @@ import { datanodeAddress, failure, locatedBlock } from './types.ts'
  *
  *   1  first: write, sync, seal, read, stat, list
  *   2  copy; a datanode of version 1 answers it with BAD_FRAME
+ *   3  locate; the same for versions 1 and 2
  */
-export const BLOCK_VERSION = 2
+export const BLOCK_VERSION = 3
 export const BLOCK_VERSION_OLDEST = 1
 
 const MAGIC = 0x4b4c4248
@@ -51,6 +54,7 @@ export const BLOCK_FRAME = {
   stat: 7,
   list: 8,
   copy: 9,
+  locate: 10,
   ready: 33,
   ack: 34,
   synced: 35,
@@ -60,6 +64,7 @@ export const BLOCK_FRAME = {
   statAnswer: 39,
   listAnswer: 40,
   copying: 41,
+  located: 42,
   failure: 48,
 } as const
 
@@ -98,6 +103,18 @@ export const readRequest = record({
   length: int,
 })
 export const data = record({ offset: int, crcs: list(u32), last: flag })
+
+/**
+ * Answers `locate`, whose head is a `readRequest`: the file on the datanode's machine that holds the block,
+ * and the checksums of the range. UNSUPPORTED for a block that is not sealed.
+ */
+export const located = record({ path: text, crcs: list(u32) })
+
+/** Only whole chunks have stored checksums, and one answer covers as much as one packet. */
+export function isLocatable(offset: number, length: number): boolean {
+  const isWhole = offset % CHECKSUM_CHUNK_BYTES === 0 && length % CHECKSUM_CHUNK_BYTES === 0
+  return isWhole && offset >= 0 && length > 0 && length <= PACKET_BYTES_MAX
+}
 
 /**
  * Asks a datanode that holds `source` to write that range into the new block `target` and seal it. `copying`
@@ -175,6 +192,7 @@ export const BLOCK_RECORDS = {
   progress,
   readRequest,
   data,
+  located,
   copyRequest,
   statRequest,
   statAnswer,

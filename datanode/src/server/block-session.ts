@@ -10,6 +10,7 @@ import {
   heldBlocks,
   listAnswer,
   listRequest,
+  located,
   PACKET_BYTES_MAX,
   readRequest,
   statAnswer,
@@ -24,7 +25,7 @@ import { Writer } from '@hopbine/common/wire/writer.ts'
 import { WriteRequest } from '../pipeline/write-request.ts'
 import type { BlockListing } from './block-listing.ts'
 import { serveCopy } from './copy-request.ts'
-import { ReadRequest } from './read-request.ts'
+import { locateRange, ReadRequest } from './read-request.ts'
 import type { BlockRequest, BlockService } from './service.ts'
 
 export interface SessionEvents {
@@ -78,6 +79,8 @@ export class BlockSession implements ChannelHandler {
     const channel = this.#channel as BlockChannel
     if (kind === BLOCK_FRAME.read) {
       this.#run(request, this.#read(channel, request, copied(readRequest.decode(head))))
+    } else if (kind === BLOCK_FRAME.locate) {
+      this.#run(request, this.#locate(channel, request, copied(readRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.write) {
       this.#run(request, this.#openWrite(channel, request, copied(writeRequest.decode(head))))
     } else if (kind === BLOCK_FRAME.copy) {
@@ -99,6 +102,11 @@ export class BlockSession implements ChannelHandler {
   async #read(channel: BlockChannel, request: number, wanted: ValueOf<typeof readRequest>): Promise<void> {
     this.#authorize(wanted, CAPABILITY_MODE.read)
     await new ReadRequest(this.#service, channel, request).serve(wanted)
+  }
+
+  async #locate(channel: BlockChannel, request: number, wanted: ValueOf<typeof readRequest>): Promise<void> {
+    this.#authorize(wanted, CAPABILITY_MODE.read)
+    channel.send(BLOCK_FRAME.located, request, located, await locateRange(this.#service, wanted))
   }
 
   async #copy(

@@ -42,7 +42,7 @@ export function makeCounters(blocks: () => number, freeBytes: () => number): Dat
   gauge('free_bytes', 'Free bytes of the disk.', freeBytes)
   return {
     registry,
-    bytesRead: counter('read_bytes_total', 'Verified bytes sent to readers.'),
+    bytesRead: counter('read_bytes_total', 'Bytes sent to readers, or located for those of this machine.'),
     bytesWritten: counter('written_bytes_total', 'Verified bytes received and written.'),
     syncs: counter('syncs_total', 'Sync and seal requests served.'),
     failures: new Counter({

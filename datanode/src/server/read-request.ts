@@ -8,6 +8,8 @@ import { CHECKSUM_CHUNK_BYTES } from '@hopbine/common/base/limits.ts'
 import {
   BLOCK_FRAME,
   data as dataHead,
+  isLocatable,
+  type located,
   PACKET_BYTES_MAX,
   type readRequest,
 } from '@hopbine/common/protocol/block.ts'
@@ -101,6 +103,24 @@ export class ReadRequest {
         this.#wake = resolve
       })
     }
+  }
+}
+
+/** What a reader on this machine needs to read a range itself, and to verify it. */
+export async function locateRange(
+  { store, counters }: BlockService,
+  { blockId, group, offset, length }: ValueOf<typeof readRequest>,
+): Promise<ValueOf<typeof located>> {
+  if (!isLocatable(offset, length))
+    throw new FsError('INVALID_ARGUMENT', 'locate whole chunks, 1 MiB at most')
+  const { file, release } = await store.use({ blockId, group })
+  try {
+    if (!file.isSealed) throw new FsError('UNSUPPORTED', `block ${blockId} is open: read it`)
+    const { crcs, first, end } = file.sums.between(offset, endOf(offset, length, file))
+    counters.bytesRead.inc(length)
+    return { path: store.sealedPath(file.name), crcs: [...crcs.subarray(first, end)] }
+  } finally {
+    release()
   }
 }
 

@@ -51,7 +51,7 @@ export class BlockFile {
   #syncedLength: number
   #tailCrc: number
   /** Of whole chunks. */
-  readonly #sums: ChunkSums
+  readonly sums: ChunkSums
   #cuts = 0
   /** False until a sync has made the files' names durable. */
   #isNamed = false
@@ -71,7 +71,7 @@ export class BlockFile {
     this.#length = parts.length
     this.#syncedLength = parts.syncedLength
     this.#tailCrc = parts.tailCrc
-    this.#sums = new ChunkSums(parts.crcs)
+    this.sums = new ChunkSums(parts.crcs)
   }
 
   /** A new, empty, open block. The folder exists. */
@@ -176,7 +176,7 @@ export class BlockFile {
     // All writes must have ended before a failure is told: their memory is used again then.
     await this.#orTakeBack([
       writeAt(this.#dataFd, bytesOf(pieces), this.#length),
-      this.#open().acknowledged(this.#statement(next), this.#sums.between(this.#length, next.length)),
+      this.#open().acknowledged(this.#statement(next), this.sums.between(this.#length, next.length)),
     ])
     this.#grow(next)
     if (this.#unsyncedBytes >= WRITEBACK_BYTES) this.#startWriteback()
@@ -200,7 +200,7 @@ export class BlockFile {
     const slots = this.#open()
     const write = writerFor(next.length - this.#length)
     const written = write(this.#dataFd, bytesOf(pieces), this.#length)
-    const stated = slots.synced(this.#statement(next), this.#sums.between(this.#length, next.length), write)
+    const stated = slots.synced(this.#statement(next), this.sums.between(this.#length, next.length), write)
     const names = this.#isNamed ? undefined : this.#folders.sync(this.name)
     await this.#orTakeBack([
       written.then(() => this.#toDisk()),
@@ -220,7 +220,7 @@ export class BlockFile {
     for (const piece of pieces) {
       assert(piece.offset === length, 'pieces follow one another')
       length += piece.bytes.length
-      tailCrc = this.#sums.keep(piece)
+      tailCrc = this.sums.keep(piece)
     }
     return { length, tailCrc }
   }
@@ -302,7 +302,7 @@ export class BlockFile {
 
   #expectedCrc(view: View, chunkOffset: number): number | undefined {
     const isWhole = chunkOffset + CHECKSUM_CHUNK_BYTES <= view.length
-    return isWhole ? this.#sums.at(chunkOffset) : view.tailCrc
+    return isWhole ? this.sums.at(chunkOffset) : view.tailCrc
   }
 
   #checkWritable(): void {
@@ -321,7 +321,7 @@ export class BlockFile {
 
   /** States the present length. */
   async #state(end: BlockEnd): Promise<void> {
-    await this.#open().acknowledged(this.#statement(end), this.#sums.between(this.#length, end.length))
+    await this.#open().acknowledged(this.#statement(end), this.sums.between(this.#length, end.length))
   }
 
   /** A failed append leaves neither bytes nor a slot that speaks of them; else the block is closed. */

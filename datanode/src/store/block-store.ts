@@ -4,7 +4,7 @@
  * socket.
  */
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError, fromNodeError, isFsError } from '@hopbine/common/base/errors.ts'
 import { CHECKSUM_CHUNK_BYTES } from '@hopbine/common/base/limits.ts'
@@ -94,6 +94,11 @@ export class BlockStore {
 
   get quarantinedNames(): readonly BlockName[] {
     return [...this.#quarantined.values()]
+  }
+
+  /** Absolute, so that other processes can use it. */
+  sealedPath(name: BlockName): string {
+    return resolve(blockPath(this.#options.dataDir, name, 'blk'))
   }
 
   space(): DiskSpace {
