@@ -29,9 +29,7 @@ import { handOver } from './hand-over.ts'
 import { lockMethods } from './locks/lock-methods.ts'
 import type { Parts } from './parts.ts'
 import { statusReport } from './status.ts'
-
-/** Tombstones handed to a datanode in one heartbeat. */
-const TOMBSTONES_MAX = 1000
+import { TombstoneRounds } from './tombstone-rounds.ts'
 
 export interface SessionMethod {
   readonly method: Method<unknown, unknown>
@@ -47,6 +45,7 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
     privileged: boolean,
     answer: (request: Req, connection: ServerConnection, header: RequestHeader) => Res | Promise<Res>,
   ): SessionMethod => ({ method, privileged, answer: answer as SessionMethod['answer'] })
+  const tombstones = new TombstoneRounds()
   const rows = [
     row(renewLease, false, (_request, connection) => {
       parts.writers.spoke(connection.clientId)
@@ -73,8 +72,9 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
     row(heartbeat, true, request => {
       const { nodeId, badBlocks, rewriting, ...seen } = request
       parts.datanodes.heard(nodeId, seen, badBlocks)
+      const dead = tombstones.next(parts.replica.state.tombstones, nodeId, parts.droppableSince())
       return {
-        tombstones: tombstonesFor(parts, nodeId),
+        tombstones: dead.map(blockId => ({ blockId, group: groupOf(blockId) })),
         capabilityEpoch: parts.revocations.epochMin,
         rewrites: parts.rewrites.heard(nodeId, rewriting),
       }
@@ -133,12 +133,4 @@ async function readChanges(
     })
     waitMs -= parts.host.clock.monotonicMs() - startedMs
   }
-}
-
-function tombstonesFor(parts: Parts, nodeId: string) {
-  const since = parts.droppableSince()
-  return parts.replica.state.tombstones
-    .page(0, since, TOMBSTONES_MAX)
-    .filter(row => !row.confirmed.split(' ').includes(nodeId))
-    .map(({ blockId }) => ({ blockId, group: groupOf(blockId) }))
 }
