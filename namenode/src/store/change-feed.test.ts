@@ -90,3 +90,12 @@ t.test('any way of cutting into transactions and pages tells every event once, e
   )
   t.doesNotThrow(() => fc.assert(property, randomRuns(100)))
 })
+
+t.test('who has read the last event before a quiet day has missed nothing', async t => {
+  const feed = new ChangeFeed(open(), { seconds: 10, bytes: 10 ** 9 })
+  for (const index of [5, 50]) {
+    feed.add(index, index, 0, 'ada', change('a'))
+    feed.flush()
+  }
+  t.equal(feed.oldest(51), 6)
+})

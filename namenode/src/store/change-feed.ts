@@ -44,17 +44,22 @@ export class ChangeFeed {
   #open: EventArray[] = []
   #part = 0
   #seconds = 0
+  /** Index behind the last event dropped since the start. */
+  #wholeFrom: number | undefined
 
   constructor(db: Db, keep: ChangeKeep) {
     this.#keep = keep
     this.#insert = db.prepare('INSERT INTO change VALUES (?, ?, ?, ?)')
     this.#from = db
-      .prepare<[number, number], Buffer>(
-        'SELECT events FROM change WHERE last_index >= ? ORDER BY first_index LIMIT +?',
+      .prepare<{ from: number; max: number }, Buffer>(
+        `SELECT events FROM change
+         WHERE first_index >= (SELECT coalesce(max(first_index), 0) FROM change WHERE first_index <= +:from)
+           AND last_index >= :from
+         ORDER BY first_index LIMIT +:max`,
       )
       .pluck()
-    this.#oldest = db.prepare<[], { firstIndex: number; seconds: number; bytes: number }>(
-      `SELECT first_index AS firstIndex, seconds, length(events) AS bytes FROM change
+    this.#oldest = db.prepare<[], Record<'firstIndex' | 'lastIndex' | 'seconds' | 'bytes', number>>(
+      `SELECT first_index AS firstIndex, last_index AS lastIndex, seconds, length(events) AS bytes FROM change
        ORDER BY first_index LIMIT 1`,
     )
     this.#deleteOldest = db.prepare('DELETE FROM change WHERE first_index = ?')
@@ -103,6 +108,7 @@ export class ChangeFeed {
       if (oldest.seconds >= since && this.#bytes <= this.#keep.bytes) return
       this.#deleteOldest.run(oldest.firstIndex)
       this.#bytes -= oldest.bytes
+      this.#wholeFrom = oldest.lastIndex + 1
     }
   }
 
@@ -123,16 +129,16 @@ export class ChangeFeed {
       }
       return true
     }
-    for (const blob of this.#from.iterate(from, max)) {
+    for (const blob of this.#from.iterate({ from, max })) {
       if (!take(unpack(blob) as EventArray[])) return events
     }
     take(this.#open)
     return events
   }
 
-  /** Index of the oldest event kept; `next` when there is none. */
+  /** An index from which on no event is missing; `next` is that of the entry to come. */
   oldest(next: number): number {
-    return this.#oldest.get()?.firstIndex ?? this.#open[0]?.[0] ?? next
+    return this.#wholeFrom ?? this.#oldest.get()?.firstIndex ?? this.#open[0]?.[0] ?? next
   }
 }
 
