@@ -4,8 +4,6 @@ import { FsError } from '../base/errors.ts'
 
 /** Connections of one account to one server, over all its projects. */
 export const ACCOUNT_CONNECTIONS_MAX = 256
-/** An idle connection is probed after so long, in milliseconds. */
-const KEEP_ALIVE_MS = 60_000
 
 export class AccountConnections {
   readonly #sockets = new Map<number, Set<Socket>>()
@@ -17,8 +15,6 @@ export class AccountConnections {
       throw new FsError('BUSY', `this account has ${ACCOUNT_CONNECTIONS_MAX} connections: close some`)
     }
     this.#sockets.set(userId, sockets.add(socket))
-    // A machine that vanishes must not keep its place for ever.
-    socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.once('close', () => {
       sockets.delete(socket)
       if (sockets.size === 0) this.#sockets.delete(userId)

@@ -80,6 +80,8 @@ const PAUSE_MS_MAX = 1_000
 const GROUP_PAUSE_MS_MAX = 100
 /** One of several servers must greet, and be heard while calls wait, within so long, in milliseconds. */
 const GROUP_SILENT_MS = 700
+/** The same for a server that is alone: after a change of network TCP would try for a quarter of an hour. */
+const ALONE_SILENT_MS = 30_000
 /**
  * A write that was sent so long ago is not sent again: half the time after which a server may have forgotten
  * its answer. On a clock that goes on while the machine sleeps, in milliseconds.
@@ -305,6 +307,7 @@ export class RpcClient implements RpcCaller {
     const { connection, welcome } = await Connection.open(address, greeting, events, connectMs)
     if (welcome.group !== undefined) this.#learn(seed, welcome.group)
     if (choice.isGroup || this.#origin) connection.watch(GROUP_SILENT_MS)
+    else if ('host' in address) connection.watch(ALONE_SILENT_MS)
     try {
       if (this.#closed) throw new FsError('CANCELLED', 'the client was closed')
       for (const prepare of this.#preparations) await prepare(connection)

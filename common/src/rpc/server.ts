@@ -60,6 +60,9 @@ export interface RpcService {
   report(event: string, fields: Record<string, unknown>): void
 }
 
+/** Idle connections are probed after so many milliseconds: a machine that vanished keeps no place. */
+const KEEP_ALIVE_MS = 60_000
+
 export class RpcServer {
   readonly #service: RpcService
   readonly #servers: Server[] = []
@@ -127,7 +130,10 @@ export class RpcServer {
     where: { path: string } | { host: string; port: number },
     take = (socket: Socket): void => void this.#accept(socket, transport),
   ): Promise<Server> {
-    const server = createServer({ noDelay: true }, take)
+    const server = createServer(
+      { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
+      take,
+    )
     this.#servers.push(server)
     return new Promise((resolve, reject) => {
       server.once('error', error => reject(fromNodeError(error, `listen on ${JSON.stringify(where)}`)))
