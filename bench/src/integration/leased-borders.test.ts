@@ -99,3 +99,15 @@ t.test('a file is closed while the last batch is on its way', async t => {
   await finished
   t.equal((await plain.call(stat, { path, followLast: false })).status.size, 3)
 })
+
+t.test('files that come and go unsent do not use up the ids of a queue', { timeout: 120_000 }, async t => {
+  const { leased, inner } = await openBorder(t)
+  const path = childPath(inner, 'lock')
+  for (let round = 0; round < 270; round++) {
+    for (let file = 0; file < 1000; file++) {
+      await leased.call(create, { ...FILE, path, inline: WHOLE.inline })
+      await leased.call(remove, { path, recursive: false, only: REMOVE.file })
+    }
+    await leased.sync()
+  }
+})

@@ -7,6 +7,17 @@ interface Range {
 /** So many are asked for when fewer than half of them are left. */
 const IDS_KEPT = 16_384
 
+/**
+ * The namenode counts ids of which it never hears as unused, and gives no more when those are 262,144. It
+ * keeps only 256 gaps, so it is enough that it hears of one id in so many.
+ */
+const HEARD_EVERY = 512
+
+/** Whether a file with this id may come and go without the namenode hearing of it. */
+export function mayStayUnused(id: number): boolean {
+  return id % HEARD_EVERY !== 0
+}
+
 export class IdPool {
   #ranges: Range[] = []
   #count = 0

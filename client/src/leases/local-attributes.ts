@@ -131,7 +131,7 @@ function save<Req extends { path: string }>(
   const time = state.time()
   const isOfOpenFile = state.isOpenForWriting?.(inode.id) === true
   const step = queueStep(state, { method, request, caller, time, about: [inode], isOfOpenFile })
-  inode.own?.push(step)
+  inode.addOwn(step)
   inode.attributesStep = step
   change()
   setChanged(inode.status, time)

@@ -277,7 +277,7 @@ function queueContent(
     const isOfOpenFile = isOpenForWriting(state, inode)
     const whole = { method: writeInline, request, caller, time, about: [inode], charge, isOfOpenFile }
     const step = queueStep(state, whole)
-    inode.own?.push(step)
+    inode.addOwn(step)
     inode.draft = { step, request: undefined, sizeBefore: status.size }
     return undefined
   }

@@ -2,6 +2,7 @@
  * Making, linking and removing names in leased directories: what the namenode's operations of the same
  * names do, on the overlay. Every check comes before the operation is queued, and nothing changes before.
  */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import {
   BLOCK_BYTES_DEFAULT,
@@ -27,6 +28,7 @@ import { type FileStatus, FLAG, KIND } from '@hopbine/common/protocol/types.ts'
 import { EXECUTE, inheritsGroup, MODE_BITS, newMode, WRITE } from '@hopbine/common/rules/permission.ts'
 import { hasItsNumbers, isDevice, isSpecial } from '@hopbine/common/rules/special-files.ts'
 import { Detour } from './detour.ts'
+import { mayStayUnused } from './id-pool.ts'
 import {
   hindranceOf,
   inodeOf,
@@ -230,8 +232,8 @@ function removeQuietly(
   time: StepTime,
 ): boolean {
   const { own } = inode
-  if (isKept || inode.isDirectory || own === undefined || own.some(step => step.state !== 'waiting'))
-    return false
+  if (isKept || inode.isDirectory || !mayStayUnused(inode.id)) return false
+  if (own === undefined || own.some(step => step.state !== 'waiting')) return false
   const request = { path: inodePath(directory.id), atime: undefined, mtime: { ...time } }
   // Whoever may take names out of a directory may set its times.
   const about = [directory.inode]

@@ -58,6 +58,12 @@ export class LocalInode {
     this.status = status
   }
 
+  /** Once its creation was sent nothing can be taken back, and the list would only grow. */
+  addOwn(step: QueuedStep): void {
+    if (this.own?.[0]?.state === 'waiting') this.own.push(step)
+    else this.own = undefined
+  }
+
   get isDirectory(): boolean {
     return this.status.kind === KIND.directory
   }
