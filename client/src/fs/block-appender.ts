@@ -178,9 +178,12 @@ export class BlockAppender {
   /** Keeps what the failed block has acknowledged and lets the rest wait for another block. */
   async #recover(open: OpenBlock, failure: Error): Promise<void> {
     if (this.#open === open) this.#open = undefined
-    this.#waiting.unshift(...open.takeLost())
+    const lost = open.takeLost()
+    this.#waiting.unshift(...lost)
     if (open.isUnsynced) this.#unsealed.add(open.block, open.acknowledged)
     await open.close()
+    // A datanode ends streams that are idle: that is no reason to keep copies away from it.
+    if (open.isAged && lost.length === 0 && !open.isUnsynced) return
     await this.#pause(open.block, failure)
   }
 

@@ -358,7 +358,9 @@ export class RandomWriter {
       return
     }
     if (this.#gathered.isEmpty) await this.#blocks?.sync()
-    while (!this.#gathered.isEmpty) await this.#flush(true)
+    // Not until nothing is left: those who write on meanwhile would keep it here for ever.
+    if (this.#gathered.isFlushing) await this.#flush(true)
+    await this.#flush(true)
     await this.#commit()
   }
 

@@ -29,6 +29,7 @@ import { MountService } from './filesystem/mount-service.ts'
 import { NodeTable } from './filesystem/node-table.ts'
 import { OpenInodes } from './filesystem/open-inodes.ts'
 import { ProjectView, SoleOwner } from './filesystem/project-view.ts'
+import { startWriteBack } from './filesystem/write-back.ts'
 import { watchDeath } from './session/death-watch.ts'
 import { Device, type ReaderKind } from './session/device.ts'
 import { hasEventLoopReader } from './session/event-loop-reader.ts'
@@ -129,7 +130,9 @@ export class Mount {
     const directory = await prepareMountPoint(options.directory)
     const context = await connectContext(options)
     const { rpc, session } = context.parts
+    const stopWriteBack = startWriteBack(context)
     const close = (): void => {
+      stopWriteBack()
       session.leases.stop()
       context.parts.openInodes.stop()
       session.blocks.close()

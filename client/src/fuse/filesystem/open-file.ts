@@ -33,6 +33,8 @@ export class OpenFile {
   mayHaveCapabilities = false
   /** Whether the next read is to move the access time. */
   isAccessDue = false
+  /** When it was opened or last written here, in milliseconds of the process clock. */
+  writtenMs = performance.now()
   readonly #session: Session
   readonly #cache: KernelCache
   readonly #now: () => KernelTime
@@ -186,6 +188,7 @@ export class OpenFile {
   #wrote(writer: RandomWriter): void {
     this.#changed = this.#now()
     this.#dropMap()
+    this.writtenMs = this.#changedMs
     this.pages.noteSize(writer.size, this.pages.areOf(versionOf(writer.base)))
   }
 
@@ -225,9 +228,10 @@ export class OpenFile {
   /** Resolves when everything written is durable and visible to others. */
   async sync(): Promise<void> {
     await this.#closing
+    const changed = this.#changed
     await whileLeased(async () => this.#writer?.sync())
     if (this.#writer !== undefined) this.#dropMap()
-    this.#changed = undefined
+    if (this.#changed === changed) this.#changed = undefined
   }
 
   /** The same, at once where nobody has to be asked; false: nothing has happened. */

@@ -1,0 +1,38 @@
+/**
+ * Saves what programs write and neither sync nor close, as a kernel does with dirty pages: a job's log shows
+ * at other mounts and outlives this one. A file that is not written any more also gives its lease and its
+ * open block back, which would not outlast a sleep of this machine or a restart of a datanode.
+ */
+import { isFsError } from '@hopbine/common/base/errors.ts'
+import type { MountContext } from './mount-context.ts'
+import type { OpenFile } from './open-file.ts'
+
+/** Between two rounds, in milliseconds: well within the life of a block's capability. */
+const ROUND_MS = 10_000
+const OWNER_MAY_WRITE = 0o200
+
+/** Returns what ends it. */
+export function startWriteBack(context: MountContext): () => void {
+  const { nodes, isOperator } = context.parts
+  const saving = new Set<OpenFile>()
+  const timer = setInterval(() => {
+    for (const file of nodes.openFiles()) {
+      const mayLeaseAgain = isOperator || (file.mode & OWNER_MAY_WRITE) !== 0
+      if (!file.hasWriter || !mayLeaseAgain || saving.has(file)) continue
+      saving.add(file)
+      void save(context, file).finally(() => saving.delete(file))
+    }
+  }, ROUND_MS).unref()
+  return () => clearInterval(timer)
+}
+
+async function save({ parts, writeMemory }: MountContext, file: OpenFile): Promise<void> {
+  try {
+    await (performance.now() - file.writtenMs < ROUND_MS ? file.sync() : file.spill())
+  } catch (error) {
+    if (!isFsError(error)) throw error
+    // The bytes are kept, so the program's own fsync or close tries again and hears of it.
+    parts.logger.warn({ inodeId: file.inodeId, message: error.message }, 'write-back-failed')
+  }
+  writeMemory.note(file)
+}
