@@ -29,14 +29,20 @@ interface Waiter {
   reject(error: FsError): void
 }
 
-/** A member that owes an answer and is silent so long counts as lost, in milliseconds. */
-const SILENCE_MS = 25_000
+/** A member that owes an answer counts as lost before it was silent so long, in milliseconds. */
+const SILENCE_MS_MAX = 28_000
+/**
+ * The last link gives up so much earlier, the one before it half as much, and so on, in milliseconds. Else
+ * the head would be first, and blame a sound member that only waits for a silent one.
+ */
+const SILENCE_LEAD_MS = 6_000
 /** The only request on its connection. */
 const REQUEST = 1
 
 export class ForwardStream implements ChannelHandler {
   readonly #node: DatanodeAddress
   readonly #events: ForwardEvents
+  readonly #silenceMs: number
   #channel: BlockChannel | undefined
   #opening: { resolve(answer: ValueOf<typeof ready>): void; reject(error: Error): void } | undefined
   readonly #waiters: Waiter[] = []
@@ -46,7 +52,8 @@ export class ForwardStream implements ChannelHandler {
   #isReady = false
   #isOver = false
 
-  private constructor(node: DatanodeAddress, events: ForwardEvents) {
+  private constructor(node: DatanodeAddress, members: number, events: ForwardEvents) {
+    this.#silenceMs = SILENCE_MS_MAX - Math.round(SILENCE_LEAD_MS / members)
     this.#node = node
     this.#events = events
   }
@@ -60,13 +67,13 @@ export class ForwardStream implements ChannelHandler {
   ): Promise<ForwardStream> {
     const [node, ...rest] = chain
     if (node === undefined) throw new FsError('INVALID_ARGUMENT', 'a chain needs a member')
-    const stream = new ForwardStream(node, events)
+    const stream = new ForwardStream(node, chain.length, events)
     stream.#sent = request.offset
     stream.#acknowledged = request.offset
     try {
       const channel = await BlockChannel.connect(node, stream)
       stream.#channel = channel
-      channel.limitSilence(SILENCE_MS)
+      channel.limitSilence(stream.#silenceMs)
       const answer = await new Promise<ValueOf<typeof ready>>((resolve, reject) => {
         stream.#opening = { resolve, reject }
         channel.send(BLOCK_FRAME.write, REQUEST, writeRequest, { ...request, chain: rest })
@@ -174,7 +181,7 @@ export class ForwardStream implements ChannelHandler {
 
   #settleSilence(): void {
     const owes = this.#opening !== undefined || this.#waiters.length > 0 || this.#acknowledged < this.#sent
-    this.#channel?.limitSilence(owes ? SILENCE_MS : 0)
+    this.#channel?.limitSilence(owes ? this.#silenceMs : 0)
   }
 
   #named(error: FsError): FsError {
@@ -182,4 +189,9 @@ export class ForwardStream implements ChannelHandler {
     const details = { ...error.details, [FAILED_NODE]: this.#node.nodeId }
     return new FsError(error.code, error.message, details, { cause: error })
   }
+}
+
+/** Waits for both. A failure of the chain is told only when `own` has ended: the block is let go of then. */
+export async function ownThenChain(own: Promise<void>, chain: Promise<void> | undefined): Promise<void> {
+  await Promise.all([own, chain?.finally(() => own)])
 }

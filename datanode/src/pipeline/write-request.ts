@@ -21,7 +21,7 @@ import type { BlockClaim, BlockService } from '../server/service.ts'
 import type { BlockFile } from '../store/block-file.ts'
 import type { HeldFile } from '../store/block-store.ts'
 import type { Piece } from '../store/chunk-sums.ts'
-import { ForwardStream } from './forward-stream.ts'
+import { ForwardStream, ownThenChain } from './forward-stream.ts'
 
 /** Received bytes and packets that wait for disk and chain; more: the connection is not read. */
 const QUEUED_BYTES_MAX = 4 * 1024 * 1024
@@ -299,13 +299,13 @@ export class WriteRequest implements BlockClaim {
     if (step.kind === 'end') return this.#end()
     this.#service.counters.syncs.inc()
     if (step.kind === 'sync') {
-      await Promise.all([file.sync(), this.#forward?.sync()])
+      await ownThenChain(file.sync(), this.#forward?.sync())
       this.#answer(BLOCK_FRAME.synced)
     } else if (step.kind === 'seal') {
       if (step.length !== file.length) {
         throw new FsError('INVALID_ARGUMENT', `the block has ${file.length} bytes, not ${step.length}`)
       }
-      await Promise.all([file.seal(), this.#forward?.seal(step.length)])
+      await ownThenChain(file.seal(), this.#forward?.seal(step.length))
       this.#leave(BLOCK_FRAME.sealed)
     }
   }

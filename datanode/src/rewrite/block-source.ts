@@ -77,11 +77,13 @@ export async function readOwn(
         const memory = store.buffers.take(chunksTouched(from, to - from) * CHECKSUM_CHUNK_BYTES)
         try {
           const { bytes } = await held.file.read(view, from, to, memory)
-          bytes.copy(target, at)
+          at += bytes.copy(target, at)
+        } catch (error) {
+          // Cut meanwhile: the view was old, not the bytes bad.
+          if (held.file.view().cuts === view.cuts) throw error
         } finally {
           store.buffers.give(memory)
         }
-        at += to - from
       }
       return true
     } finally {

@@ -81,17 +81,14 @@ export class Tombstones {
       this.#orphans.set(name.blockId, since)
       if (nowMs - since >= ORPHAN_MS) ripe.push(name)
     }
-    await this.#drop(ripe)
-    return ripe.length
+    return (await this.#drop(ripe)).length
   }
 
   async #work(): Promise<void> {
     while (this.#waiting.size > 0 && !this.#stopped) {
       const batch = [...this.#waiting.values()].slice(0, BATCH_MAX)
-      const dead = await this.#dead(batch)
-      await this.#drop(dead)
-      if (dead.length > 0) {
-        const blockIds = dead.map(name => name.blockId)
+      const blockIds = await this.#drop(await this.#dead(batch))
+      if (blockIds.length > 0) {
         await this.#namenode().call(confirmTombstones, { nodeId: this.#nodeId, blockIds }, options())
       }
       // What still lives keeps its tombstone at the namenode, and comes again when its time has come.
@@ -106,14 +103,24 @@ export class Tombstones {
     return batch.filter((_name, index) => live[index] === false)
   }
 
-  async #drop(names: readonly BlockName[]): Promise<void> {
+  /** Answers the blocks that are gone. One that the disk does not let go of holds up no other. */
+  async #drop(names: readonly BlockName[]): Promise<number[]> {
+    const dropped: number[] = []
     for (const name of names) {
       await this.#service.claims.get(name.blockId)?.giveUp()
-      await this.#service.store.drop(name)
+      try {
+        await this.#service.store.drop(name)
+      } catch (error) {
+        const { message } = this.#service.answerFor(error)
+        this.#service.report('tombstones-delayed', { blockId: name.blockId, message })
+        continue
+      }
+      dropped.push(name.blockId)
       this.#orphans.delete(name.blockId)
       this.#service.counters.droppedBlocks.inc()
       this.#service.report('block-dropped', { blockId: name.blockId, group: name.group })
     }
+    return dropped
   }
 
   /** One piece of work at a time; a namenode that is away is asked again at a later heartbeat. */

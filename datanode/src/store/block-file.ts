@@ -3,7 +3,6 @@
  * chunk verified. It trusts its caller for rights and for the order of appends (one at a time), and never
  * returns a byte that fails its checksum. What a bad block means is for `BlockStore` to decide.
  */
-import { fstatSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { assert } from '@hopbine/common/base/assert.ts'
 import { FsError, fromNodeError } from '@hopbine/common/base/errors.ts'
@@ -16,7 +15,7 @@ import { closeFile, openFile, syncData, truncateFile, writeAt, writerFor } from 
 import type { BlockFolders } from './folders.ts'
 import { type BlockName, blockPath } from './layout.ts'
 import { readVerified } from './read-verified.ts'
-import { type BlockState, EMPTY_BLOCK, readChecksums, recover, stateAfter } from './recovery.ts'
+import { type BlockState, EMPTY_BLOCK, readChecksums, recover, sealedState, stateAfter } from './recovery.ts'
 import { SlotWriter, type Statement } from './slot-writer.ts'
 
 /** A length of the block and the checksum of its last partial chunk, fixed for the time of one read. */
@@ -83,9 +82,10 @@ export class BlockFile {
   ): Promise<BlockFile> {
     const crcFd = await openFile(blockPath(dataDir, name, 'crc'), 'w+')
     try {
+      // First: a data file beside an empty checksum file would pass for a corrupt block.
+      await writeAt(crcFd, [encodeIdentity(name)], 0)
       const dataFd = await openFile(blockPath(dataDir, name, 'open'), 'wx+')
       const file = new BlockFile(dataDir, name, folders, { ...EMPTY_BLOCK, dataFd, crcFd, generation })
-      await writeAt(crcFd, [encodeIdentity(name)], 0)
       await file.#state(file.view())
       return file
     } catch (error) {
@@ -98,16 +98,8 @@ export class BlockFile {
   static async openSealed(dataDir: string, name: BlockName, folders: BlockFolders): Promise<BlockFile> {
     const dataFd = await openFile(blockPath(dataDir, name, 'blk'), 'r')
     try {
-      const { synced, crcs } = await readChecksums(dataDir, name)
-      const slot = synced[0]
-      if (slot === undefined || slot.length !== fstatSync(dataFd).size) {
-        throw new FsError('CORRUPT', `sealed block ${name.blockId} is not as long as its checksum file says`)
-      }
-      if (crcs.length < Math.floor(slot.length / CHECKSUM_CHUNK_BYTES)) {
-        throw new FsError('CORRUPT', `sealed block ${name.blockId} has lost checksums`)
-      }
-      const parts = { ...EMPTY_BLOCK, ...slot, syncedLength: slot.length, dataFd, crcFd: undefined, crcs }
-      return new BlockFile(dataDir, name, folders, parts)
+      const state = await sealedState(dataDir, name, dataFd)
+      return new BlockFile(dataDir, name, folders, { ...state, dataFd, crcFd: undefined })
     } catch (error) {
       await closeFile(dataFd)
       throw error
@@ -251,11 +243,11 @@ export class BlockFile {
     // The chunk must be good as a whole before a part of it gets a checksum of its own.
     const { bytes } =
       start === length ? { bytes: undefined } : await this.read(this.view(), start, length, memory)
-    await truncateFile(this.#dataFd, length)
     this.#cuts += 1
     this.#length = length
     this.#tailCrc = bytes === undefined ? 0 : crc32c(bytes)
-    await this.#state(this.view())
+    // Readers and recovery must know the new length before the bytes behind it go.
+    await this.#orFail(this.#state(this.view()).then(() => truncateFile(this.#dataFd, length)))
   }
 
   /** Resolves when everything appended before the call is on disk, names included. Calls share their work. */
@@ -296,6 +288,9 @@ export class BlockFile {
   /** Closes the files; nothing else is under way or may follow. */
   async close(): Promise<void> {
     await this.#writeback
+    // Recovery would prove from the page cache what the disk did not take. It fails too where this fails.
+    if (this.#diskError !== undefined)
+      await Promise.allSettled([truncateFile(this.#dataFd, this.#syncedLength)])
     await closeFile(this.#dataFd)
     await this.#slots?.close()
   }
@@ -336,8 +331,12 @@ export class BlockFile {
   }
 
   /** The kernel tells a failed write once, perhaps to the writeback: no sync may succeed after that. */
-  async #toDisk(syncing = syncData(this.#dataFd)): Promise<void> {
-    await Promise.all([syncing, this.#writeback]).catch((error: Error) => {
+  #toDisk(syncing = syncData(this.#dataFd)): Promise<void> {
+    return this.#orFail(Promise.all([syncing, this.#writeback]))
+  }
+
+  async #orFail(work: Promise<unknown>): Promise<void> {
+    await work.catch((error: Error) => {
       this.#diskError = error
     })
     if (this.#diskError !== undefined) throw this.#diskError

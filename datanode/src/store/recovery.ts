@@ -1,7 +1,6 @@
 /**
  * Finds out how long a block is when its files are opened: the newest length that the checksums prove.
- * A synced length that the data no longer
- * proves is corruption.
+ * A synced length that the data no longer proves is corruption.
  */
 
 import { fstatSync } from 'node:fs'
@@ -98,6 +97,19 @@ export async function readChecksums(dataDir: string, name: BlockName): Promise<C
   const acknowledged = slots(ACKNOWLEDGED_SLOT)
   const longest = Math.max(0, ...[...synced, ...acknowledged].map(slot => slot.length))
   return { synced, acknowledged, crcs: decodeEntries(file, Math.floor(longest / CHECKSUM_CHUNK_BYTES)) }
+}
+
+/** Throws CORRUPT when the data of a sealed block and its checksum file differ in length. */
+export async function sealedState(dataDir: string, name: BlockName, dataFd: number): Promise<BlockState> {
+  const { synced, crcs } = await readChecksums(dataDir, name)
+  const slot = synced[0]
+  if (slot === undefined || slot.length !== fstatSync(dataFd).size) {
+    throw new FsError('CORRUPT', `sealed block ${name.blockId} is not as long as its checksum file says`)
+  }
+  if (crcs.length < Math.floor(slot.length / CHECKSUM_CHUNK_BYTES)) {
+    throw new FsError('CORRUPT', `sealed block ${name.blockId} has lost checksums`)
+  }
+  return { ...EMPTY_BLOCK, ...slot, syncedLength: slot.length, crcs }
 }
 
 /**
