@@ -176,6 +176,15 @@ t.test('an abort ends the writer and everything that waits for it', async t => {
   await writer.close()
   const late = BlockWriter.open(cluster.pool, cluster.locate(12), { signal: control.signal })
   await t.rejects(late, { code: 'CANCELLED' })
+  for (const call of ['flush', 'seal'] as const) {
+    const stop = new AbortController()
+    const block = cluster.locate(call === 'flush' ? 14 : 15)
+    const next = await BlockWriter.open(cluster.pool, block, { signal: stop.signal })
+    await next.write(Buffer.alloc(10))
+    const asked: Promise<unknown> = next[call]()
+    queueMicrotask(() => stop.abort())
+    await t.rejects(asked, { code: 'CANCELLED' }, `also a ${call} that is about to wait`)
+  }
 })
 
 t.test('a writer that is far ahead waits, and its memory stays small', async t => {

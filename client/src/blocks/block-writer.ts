@@ -219,6 +219,7 @@ export class BlockWriter implements BlockSink {
   }
 
   #wait(what: Mark | 'room', length: number): Promise<void> {
+    this.#check()
     return new Promise((resolve, reject) => this.#waiters[what].push({ length, resolve, reject }))
   }
 

@@ -10,12 +10,13 @@ import type { BlockSink, WriteOptions } from '../blocks/block-io.ts'
 import type { BlockPool } from '../blocks/block-pool.ts'
 import { BlockWriter } from '../blocks/block-writer.ts'
 import type { ExtentList } from './extents.ts'
+import { UnsealedCopies } from './unsealed-copies.ts'
 
 /**
  * A block older than this is synced and takes no more bytes, in milliseconds: as long as its capability
  * lives, what its members have and did not sync can still be sealed when one of them fails.
  */
-const AGE_MS_MAX = CAPABILITY_MS * 0.75
+export const AGE_MS_MAX = CAPABILITY_MS * 0.75
 
 /** Bytes of a file, outside of any block. */
 export interface FileBytes extends WriteOptions {
@@ -39,15 +40,16 @@ export class OpenBlock {
   readonly #ageing: NodeJS.Timeout
   #syncedLength = 0
 
-  private constructor(block: LocatedBlock, sink: BlockSink) {
+  private constructor(block: LocatedBlock, sink: BlockSink, copies: UnsealedCopies) {
     this.block = block
     this.#sink = sink
-    this.#ageing = setTimeout(() => void this.#syncAged(), AGE_MS_MAX).unref()
+    this.#ageing = setTimeout(() => void this.#syncAged(copies), AGE_MS_MAX).unref()
   }
 
   /** Begins a new block. Throws what `BlockWriter.open` throws. */
   static async open(pool: BlockPool, block: LocatedBlock, signal: AbortSignal): Promise<OpenBlock> {
-    return new OpenBlock(block, await BlockWriter.open(pool, block, { signal }))
+    const sink = await BlockWriter.open(pool, block, { signal })
+    return new OpenBlock(block, sink, new UnsealedCopies(pool, signal))
   }
 
   /** Bytes put in. */
@@ -160,9 +162,11 @@ export class OpenBlock {
     }
   }
 
-  /** A failure ends the sink, so the next call meets it. */
-  async #syncAged(): Promise<void> {
-    await operatingError(this.sync())
+  /** A failure ends the sink, so the next call meets it; by then it may be too late to seal the copies. */
+  async #syncAged(copies: UnsealedCopies): Promise<void> {
+    if ((await operatingError(this.sync())) === undefined || !this.isUnsynced) return
+    copies.add(this.block, this.acknowledged)
+    if ((await operatingError(copies.sealNext([]))) === undefined) this.#syncedLength = this.acknowledged
   }
 }
 
