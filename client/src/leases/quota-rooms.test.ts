@@ -77,3 +77,17 @@ t.test('who waits hears that the namenode cannot be asked', async t => {
   rooms.giveUp()
   await later
 })
+
+t.test('nobody goes on waiting when a batch that had not asked leaves nothing to ask for', t => {
+  for (const told of [[{ quotaRoot: ROOT, ...ASKED }], []]) {
+    const rooms = new QuotaRooms()
+    rooms.begun(ROOT, ASKED)
+    const asked = rooms.wanted
+    rooms.doubt(ROOT)
+    void rooms.until(one(1))
+    rooms.told(told, asked)
+    t.same(rooms.wanted, { names: 0, diskBytes: 0 })
+    t.notOk(rooms.isWaitedFor)
+  }
+  t.end()
+})

@@ -98,7 +98,11 @@ export class QuotaRooms {
     for (const { quotaRoot, names, diskBytes } of rooms) {
       if (!this.#reserves.has(quotaRoot)) this.#reserveOf(quotaRoot).reserved = { names, diskBytes }
     }
-    if (!isAsked) return
+    if (!isAsked) {
+      // They wait for a batch that asks, and the next one would not either.
+      if (this.isWaitedFor && this.wanted.names === 0) this.giveUp()
+      return
+    }
     for (const { charge } of this.#waiters) {
       if (!this.fits(charge)) this.#reserveOf(charge.quotaRoot).shortUntil = performance.now() + SHORT_MS
     }

@@ -57,7 +57,7 @@ export function liftReserves(tx: Tx, queue: LeaseQueue): Lifted[] {
 
 /** What was set aside is again, less what was used of it, and raised to what is wanted. */
 export function settleReserves(tx: Tx, queue: LeaseQueue, lifted: readonly Lifted[], wanted: Room): void {
-  const used = usedSince(tx, queue, lifted)
+  const used = usedSince(tx, lifted)
   for (const { rootId, room } of lifted) {
     // The last directory below that quota may have gone in the batch.
     if (!queue.reserves.has(rootId)) continue
@@ -81,28 +81,30 @@ function rest(reserved: number, used: number, left: number): number {
 }
 
 /** What the batch added below each quota, without what it added below the queue's quotas within. */
-function usedSince(tx: Tx, queue: LeaseQueue, lifted: readonly Lifted[]): Map<number, Used> {
+function usedSince(tx: Tx, lifted: readonly Lifted[]): Map<number, Used> {
   const used = new Map<number, Used>()
   const add = (rootId: number, names: number, diskBytes: number): void => {
     const known = used.get(rootId) ?? NOTHING_USED
     used.set(rootId, { names: known.names + names, diskBytes: known.diskBytes + diskBytes })
   }
+  // Also those that the batch has left: what it added there was charged there.
+  const rootIds = new Set(lifted.map(({ rootId }) => rootId))
   for (const { rootId, before } of lifted) {
-    if (!queue.reserves.has(rootId)) continue
+    if (tx.directories.findId(rootId) < 0) continue
     const after = usedBelow(tx, rootId)
     const [names, diskBytes] = [after.names - before.names, after.diskBytes - before.diskBytes]
     add(rootId, names, diskBytes)
-    const around = reserveAround(tx, queue, rootId)
+    const around = reserveAround(tx, rootIds, rootId)
     if (around !== 0) add(around, -names, -diskBytes)
   }
   return used
 }
 
-/** The nearest directory above with a quota of which the queue has set something aside; 0: none. */
-function reserveAround(tx: Tx, queue: LeaseQueue, rootId: number): number {
+/** The nearest directory above that is one of these; 0: none. */
+function reserveAround(tx: Tx, rootIds: ReadonlySet<number>, rootId: number): number {
   const { id, parent } = tx.directories
   let at = parent[tx.directories.slotOf(rootId)] as number
-  for (; at >= 0; at = parent[at] as number) if (queue.reserves.has(id[at] as number)) return id[at] as number
+  for (; at >= 0; at = parent[at] as number) if (rootIds.has(id[at] as number)) return id[at] as number
   return 0
 }
 

@@ -166,3 +166,20 @@ t.test('a batch sent again, and one with numbers that are no counts', t => {
   shard.verify()
   t.end()
 })
+
+t.test('what a batch uses below an inner quota that it leaves is not taken off the outer reserve', t => {
+  const { shard, operator } = openShard()
+  const [outer, inner] = [operator.mkdir('/q').id, operator.mkdir('/q/in').id]
+  operator.setQuota('/q', 4000, -1)
+  operator.setQuota('/q/in', 400, -1)
+  const queue = new TestQueue(shard.operator(), QUEUE)
+  const { names } = queue.acquire(outer)
+  queue.acquire(inner)
+  const left = queue.send([queue.create(inner, 'a', ''), queue.release(inner)])
+  t.match(left.reserves, [{ quotaRoot: outer, names }])
+  queue.acquire(inner)
+  const removed = queue.send([queue.remove(inner, 'a'), queue.remove(outer, 'in')])
+  t.match(removed.reserves, [{ quotaRoot: outer, names }], 'nor when that quota goes')
+  shard.verify()
+  t.end()
+})
