@@ -38,7 +38,7 @@ t.test('of a file made under a lease nothing is said before the lease goes', asy
   t.equal(await opens.open(100), false, 'a second handle asks nothing')
   call(PRIVATE)
   t.same(said, [])
-  t.same(opens.inodes, [100], 'a new connection hears of it')
+  t.same(opens.claim(), [100], 'a new connection hears of it')
   call(PUBLIC)
   t.same(said.splice(0), [{ opened: [100], closed: [] }], 'in the turn of the call')
   call(PUBLIC)
@@ -64,4 +64,21 @@ t.test('while the session of locks is not open, it is opened by asking', async t
   const { opens, said } = fixture(false)
   await opens.openNew(5)
   t.same(said, [{ opened: [5], closed: [] }])
+})
+
+t.test('the close of a file that only a new connection has told of is told', async t => {
+  const { opens, said } = fixture(true)
+  await opens.openNew(5)
+  t.same(opens.claim(), [5])
+  opens.close(5)
+  await new Promise(setImmediate)
+  t.same(said, [{ opened: [], closed: [5] }])
+})
+
+t.test('a file that is closed before its open was told does not stay open at the namenode', async t => {
+  const { opens, said } = fixture(true)
+  const asked = opens.open(5)
+  opens.close(5)
+  await asked
+  t.same(said, [{ opened: [], closed: [5] }])
 })

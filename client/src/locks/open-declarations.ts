@@ -18,6 +18,8 @@ export interface DeclarationParts {
 
 interface Declared {
   count: number
+  /** A new connection was told of it. */
+  isClaimed?: true
   /** Whether others had it open when it was opened here. */
   readonly isShared: Promise<boolean>
 }
@@ -38,7 +40,9 @@ export class OpenDeclarations {
     })
   }
 
-  get inodes(): number[] {
+  /** All that is open, for a new connection to hear of. */
+  claim(): number[] {
+    for (const declared of this.#declared.values()) declared.isClaimed = true
     return [...this.#declared.keys()]
   }
 
@@ -79,7 +83,7 @@ export class OpenDeclarations {
     known.count -= 1
     if (known.count > 0) return
     this.#declared.delete(inodeId)
-    if (this.#unsaid.delete(inodeId)) return
+    if (this.#unsaid.delete(inodeId) && !known.isClaimed) return
     this.#closed.add(inodeId)
     this.#tell()
   }
@@ -105,7 +109,8 @@ export class OpenDeclarations {
       const [opened, closed] = [this.#opened, this.#closed]
       this.#opened = new Map()
       this.#closed = new Set()
-      const isShared = await this.#ask([...opened.keys()], [...closed])
+      const stillOpen = [...opened.keys()].filter(inodeId => this.#declared.has(inodeId))
+      const isShared = await this.#ask(stillOpen, [...closed])
       for (const [inodeId, resolve] of opened) resolve(isShared(inodeId))
     }
     this.#isTelling = false

@@ -329,7 +329,7 @@ export class SessionLocks {
       if (delegation !== 0) inodes.push({ inodeId, delegation, locks: [] })
       else if (locks.length > 0) inodes.push({ inodeId, delegation, locks })
     }
-    return { inodes, opened: this.opens.inodes.slice(0, rpc.OPENS_MAX) }
+    return { inodes, opened: this.opens.claim().slice(0, rpc.OPENS_MAX) }
   }
 
   #lost(inodeIds: readonly number[]): void {

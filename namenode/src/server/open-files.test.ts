@@ -1,6 +1,7 @@
 /** Sessions that say what they have open, and others that take the names, over real connections. */
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import { fsck } from '@hopbine/common/protocol/cluster.ts'
+import { declareOpens, openLocks } from '@hopbine/common/protocol/locks.ts'
 import * as rpc from '@hopbine/common/protocol/metadata.ts'
 import { declareOpenInodes } from '@hopbine/common/protocol/open-inodes.ts'
 import type { RpcClient } from '@hopbine/common/rpc/client.ts'
@@ -146,4 +147,75 @@ t.test('a file that a mount makes outlives a removal that comes right behind', a
     await Promise.allSettled([made, other.call(rpc.remove, { path, ...unlink })])
     t.ok(await isThere(mount, (await made).status.id))
   }
+})
+
+t.test('a file that a mount has just made outlives the removal of its tree', async t => {
+  const served = await ServedNamenode.start(t)
+  const [mount, other] = [served.client(), served.client()]
+  const { status } = await mount.call(rpc.create, {
+    path: '/d/f',
+    ...CREATE,
+    createParents: true,
+    stays: true,
+  })
+  await other.call(rpc.remove, { path: '/d', recursive: true, only: 0 })
+  t.ok(await isThere(mount, status.id))
+})
+
+t.test('a close counts also as the first word after a restart', async t => {
+  const served = await ServedNamenode.start(t)
+  const [writer, reader] = [served.client(), served.client()]
+  const id = await make(writer, '/x')
+  await declare(reader, [id])
+  await writer.call(rpc.remove, { path: '/x', ...unlink })
+  await served.stop()
+  await served.start({ openGraceMs: 1 })
+  await declare(reader, [], [id])
+  t.ok(await goes(writer, id, 20_000))
+})
+
+t.test('an open does not wait for removals that came after it', async t => {
+  const served = await ServedNamenode.start(t)
+  const [writer, reader] = [served.client(), served.client()]
+  const id = await make(writer, '/x')
+  await declare(reader, [id])
+  const remove = () => Promise.allSettled([writer.call(rpc.remove, { path: '/none', ...unlink })])
+  let isOpen = false
+  const removers = Array.from({ length: 256 }, async (_, turns) => {
+    for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate)
+    while (!isOpen) await remove()
+  })
+  for (let round = 0; round < 5; round++) await remove()
+  const opened = reader.call(rpc.open, { path: inode(id), offset: 0, length: 1 }).then(() => (isOpen = true))
+  // Behind the first answer the namenode has the open; behind the last, all that it has answered is here.
+  await declare(reader, [id])
+  await remove()
+  await declare(reader, [id])
+  t.ok(isOpen)
+  isOpen = true
+  await Promise.all([opened, ...removers])
+})
+
+t.test('an open that waited while an orphan was passed on is answered on a quiet namenode', async t => {
+  const served = await ServedNamenode.start(t)
+  const [writer, a, b] = [served.client(), served.client(), served.client()]
+  const id = await make(writer, '/x')
+  await declare(a, [id])
+  await declare(b, [id])
+  await writer.call(rpc.remove, { path: '/x', ...unlink })
+  const closed = declare(a, [], [id])
+  const { inline } = await a.call(rpc.open, { path: inode(id), offset: 0, length: 1 }, { retryMs: 0 })
+  t.equal(inline?.toString(), 'x')
+  await closed
+})
+
+t.test('what a known session of locks claims on a new connection counts as open', async t => {
+  const served = await ServedNamenode.start(t)
+  const [a, b] = [served.client(), served.client()]
+  const opened = [await make(a, '/x')]
+  const fresh = { incarnation: 0, inodes: [], opened: [] }
+  const known = await a.call(openLocks, fresh)
+  await a.call(openLocks, { ...fresh, incarnation: known.incarnation, opened })
+  const { incarnation } = await b.call(openLocks, fresh)
+  t.same(await b.call(declareOpens, { incarnation, opened, closed: [] }), { shared: opened })
 })

@@ -24,6 +24,8 @@ const SESSIONS_MAX = 1024
 
 /** A command under way that may take last names. */
 interface Taking {
+  /** Counted from 1, in the order of the log. */
+  readonly number: number
   /** 0: any inode. */
   readonly inodes: ReadonlySet<number>
   readonly clientId: string
@@ -33,6 +35,8 @@ interface Taking {
 interface Closed {
   readonly clientId: string
   readonly inodeId: number
+  /** Number of the last taking before the close: later ones know of it. */
+  readonly behind: number
 }
 
 export interface OpenFilesOptions {
@@ -49,6 +53,9 @@ export class OpenFiles implements OpenFilesView {
   readonly #sessions = new Map<string, Set<number>>()
   readonly #holders = new Map<number, Set<string>>()
   readonly #taking = new Set<Taking>()
+  #lastNumber = 0
+  /** While an open that has waited comes in again: the last taking before it came first. */
+  #wokenBehind: number | undefined
   #preparing: number[] = []
   /** Inodes that a session closed, or may have, while a command could make them its orphans. */
   #closed: Closed[] = []
@@ -80,7 +87,7 @@ export class OpenFiles implements OpenFilesView {
   declare(clientId: string, { all, opened, closed }: RequestOf<typeof declareOpenInodes>): void {
     this.#options.writers.spoke(clientId)
     const known = this.#sessions.get(clientId)
-    if (known === undefined && opened.length === 0) return
+    if (known === undefined && opened.length + closed.length === 0) return
     const session = known ?? this.#begin(clientId)
     if (session === undefined) return
     const gone = new Set(closed)
@@ -121,9 +128,10 @@ export class OpenFiles implements OpenFilesView {
 
   /** After a restart what sessions have open in a tree is known when they have said it. */
   within(slot: number, besides: string): { inodeId: number; owner: string }[] {
-    const { entries, directories } = this.#options.replica.state
+    const { entries, directories, sessions } = this.#options.replica.state
     const found: { inodeId: number; owner: string }[] = []
-    for (const inodeId of this.#holders.keys()) {
+    const written = [...this.#sessions.keys()].flatMap(clientId => sessions.openInodes(clientId))
+    for (const inodeId of new Set([...this.#holders.keys(), ...written])) {
       const row = entries.findId(inodeId)
       const parent = row === undefined ? -1 : directories.findId(row.parentId)
       if (parent < 0 || !directories.isWithin(parent, slot)) continue
@@ -150,7 +158,12 @@ export class OpenFiles implements OpenFilesView {
   /** What the last prepared command takes is under way; the returned function ends that. */
   begin(clientId: string): (() => void) | undefined {
     if (this.#preparing.length === 0) return undefined
-    const taking: Taking = { inodes: new Set(this.#preparing), clientId, waiting: [] }
+    const taking: Taking = {
+      number: ++this.#lastNumber,
+      inodes: new Set(this.#preparing),
+      clientId,
+      waiting: [],
+    }
     this.#preparing = []
     this.#taking.add(taking)
     return () => {
@@ -167,17 +180,23 @@ export class OpenFiles implements OpenFilesView {
 
   /**
    * True if the request opens what a command under way may take; `again` is called when that is decided.
+   * Commands that are prepared meanwhile know that it is open, and are not waited for.
    */
   delays(clientId: string, { id }: Method<unknown, unknown>, request: unknown, again: () => void): boolean {
     if (this.#taking.size === 0 || (id !== open.id && id !== access.id)) return false
     if (!this.#sessions.has(clientId)) return false
     const inodeId = inodeNamed((request as { readonly path: string }).path)
-    for (const { inodes, clientId: taker, waiting } of this.#taking) {
-      if (taker === clientId || !(inodes.has(0) || inodes.has(inodeId))) continue
-      waiting.push(again)
-      return true
-    }
-    return false
+    const behind = this.#wokenBehind ?? this.#lastNumber
+    const last = [...this.#taking].findLast(
+      taking => taking.clientId !== clientId && mayTake(taking, inodeId, behind),
+    )
+    if (last === undefined) return false
+    last.waiting.push(() => {
+      this.#wokenBehind = behind
+      again()
+      this.#wokenBehind = undefined
+    })
+    return true
   }
 
   #begin(clientId: string): Set<number> | undefined {
@@ -201,7 +220,7 @@ export class OpenFiles implements OpenFilesView {
       const holders = this.#holders.get(inodeId)
       holders?.delete(clientId)
       if (holders?.size === 0) this.#holders.delete(inodeId)
-      this.#closed.push({ clientId, inodeId })
+      this.#closed.push({ clientId, inodeId, behind: this.#lastNumber })
     }
     this.#settle()
   }
@@ -223,14 +242,14 @@ export class OpenFiles implements OpenFilesView {
       const { clientId, inodeId } = closed
       if (this.#sessions.get(clientId)?.has(inodeId)) continue
       if (isOrphanOf(state, clientId, inodeId)) items.push({ inodeId, from: clientId })
-      else if (this.#mayTake(inodeId)) later.push(closed)
+      else if (this.#mayTake(inodeId, closed.behind)) later.push(closed)
     }
     this.#closed = later
     this.#pass(items)
   }
 
-  #mayTake(inodeId: number): boolean {
-    for (const { inodes } of this.#taking) if (inodes.has(0) || inodes.has(inodeId)) return true
+  #mayTake(inodeId: number, behind = this.#lastNumber): boolean {
+    for (const taking of this.#taking) if (mayTake(taking, inodeId, behind)) return true
     return false
   }
 
@@ -246,7 +265,8 @@ export class OpenFiles implements OpenFilesView {
       .catch((error: Error) => {
         logger.warn({ message: error.message }, 'orphans-not-passed-on')
         // The next look tries again.
-        for (const { inodeId, from: clientId } of items) this.#closed.push({ clientId, inodeId })
+        for (const { inodeId, from: clientId } of items)
+          this.#closed.push({ clientId, inodeId, behind: this.#lastNumber })
       })
   }
 
@@ -264,4 +284,8 @@ export class OpenFiles implements OpenFilesView {
     this.#pass(from)
     this.#settle()
   }
+}
+
+function mayTake({ number, inodes }: Taking, inodeId: number, numberMax: number): boolean {
+  return number <= numberMax && (inodes.has(0) || inodes.has(inodeId))
 }

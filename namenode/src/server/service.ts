@@ -116,6 +116,8 @@ export class Service {
     }
     const isOpening = openFiles.delays(connection.clientId, method, request, () => {
       this.#again(connection, header, throughBytes(method, request))
+      // The end of a command of the leader's own is told when its batch's answers have left.
+      connection.flush()
     })
     if (isOpening) return
     const context = this.#queryContext.of(header.principal)

@@ -86,7 +86,8 @@ export class Locks {
     const known = this.#sessions.find(connection.clientId)
     const repeated = isDeepStrictEqual(known?.reclaim?.request, request) ? known?.reclaim : undefined
     if (known !== undefined && (known.incarnation === incarnation || repeated !== undefined)) {
-      this.#sessions.caller(connection, known.incarnation)
+      // What it said last of its opens may have been lost with its connection.
+      this.declareOpens({ incarnation: known.incarnation, opened, closed: [] }, connection)
       for (const inodeId of known.delegated) this.#remind(inodeId)
       return { incarnation: known.incarnation, lost: repeated?.lost ?? [] }
     }
