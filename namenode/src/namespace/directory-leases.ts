@@ -12,8 +12,8 @@ import type { EntryRow } from '../store/tables/entry-table.ts'
 import type { CommandContext, Tx } from '../store/tx.ts'
 import { placesOf } from './links.ts'
 
-export function requireQueueOwner(context: CommandContext): void {
-  if (context.superuser) return
+export function requireQueueOwner({ superuser }: Pick<CommandContext, 'superuser'>): void {
+  if (superuser) return
   throw new FsError('NOT_PERMITTED', 'only a superuser may hold directory leases: they speak for everybody')
 }
 

@@ -43,6 +43,8 @@ export const acquireDirectory = write({
   method,
   command: record({ request: method.request, firstId: int, refusal: leaseRefusal }),
   prepare(request, context) {
+    // Before ids are drawn, which a refusal does not give back.
+    requireQueueOwner(context.principal)
     if (request.ids > IDS_MAX) throw new FsError('INVALID_ARGUMENT', `at most ${IDS_MAX} ids at once`)
     const refusal = context.leaseRefusal(request.queueId, request.inodeId)
     return { request, firstId: context.drawIds(request.ids), refusal }

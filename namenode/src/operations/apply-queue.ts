@@ -47,6 +47,8 @@ export const applyQueue = write({
   method,
   command,
   prepare(request, context) {
+    // Before ids are drawn, which a refusal does not give back.
+    requireQueueOwner(context.principal)
     requireBounds(request)
     const { queueId, first, ids, names, diskBytes, operations } = request
     const principals = request.principals.map(principalOf)

@@ -31,6 +31,8 @@ export interface Foreign {
 export class Footprint {
   /** Directories to be recalled. */
   readonly found = new Set<number>()
+  /** Names that were looked up on the way, and those of files that were named by their inode. */
+  readonly passed: string[] = []
   readonly #tx: Tx
   readonly #foreign: Foreign
 
@@ -65,7 +67,10 @@ export class Footprint {
   }
 
   #names(row: EntryRow): void {
-    for (const { parentId } of placesOf(this.#tx, row)) this.#above(this.#tx.directories.slotOf(parentId))
+    for (const { parentId, name } of placesOf(this.#tx, row)) {
+      this.passed.push(name)
+      this.#above(this.#tx.directories.slotOf(parentId))
+    }
   }
 
   /** The directory and everything above it, outermost first. */
@@ -84,6 +89,8 @@ export class Footprint {
     const { directories } = this.#tx
     const todo = names.reverse()
     let slot = from
+    // As `resolveTarget` counts: links at the end, and anew behind each of them those on the way.
+    let lastHops = 0
     let hops = 0
     for (let name = todo.pop(); name !== undefined; name = todo.pop()) {
       this.#visit(slot)
@@ -94,6 +101,7 @@ export class Footprint {
         if (up >= 0) slot = up
         continue
       }
+      this.passed.push(name)
       const next = directories.find(slot, name)
       if (next >= 0) {
         slot = next
@@ -102,7 +110,9 @@ export class Footprint {
       const row = findEntry(this.#tx, directories.id[slot] as number, name)
       if (row === undefined) return
       const isLink = row.kind === KIND.symlink && (follow || todo.length > 0)
-      if (!isLink || ++hops > SYMLINK_HOPS_MAX) {
+      if (todo.length === 0) lastHops += 1
+      hops = todo.length === 0 ? 0 : hops + 1
+      if (!isLink || Math.max(hops, lastHops) > SYMLINK_HOPS_MAX) {
         // An inode with several names is changed through any of them.
         if (row.nlink > 1) this.#names(row)
         return

@@ -7,7 +7,7 @@ import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import type { status } from '@hopbine/common/protocol/cluster.ts'
-import { acquireDirectory, applyQueue } from '@hopbine/common/protocol/directory-leases.ts'
+import { applyQueue } from '@hopbine/common/protocol/directory-leases.ts'
 import { append } from '@hopbine/common/protocol/metadata.ts'
 import type { Method, RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
 import type { ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
@@ -22,6 +22,7 @@ import type { Interests } from '../interests.ts'
 import { BackOff } from './back-off.ts'
 import { Footprint, type Foreign } from './footprint.ts'
 import type { DirectoryLeaseTimes } from './lease-times.ts'
+import { Proposals } from './proposals.ts'
 import { mayMoveQuota, quotaMoves } from './quota-borders.ts'
 import { Recalls } from './recalls.ts'
 import { lookAt } from './requests.ts'
@@ -29,7 +30,6 @@ import { Speakers } from './speakers.ts'
 import { WaitTimes } from './wait-times.ts'
 
 export type LeaseReport = ResponseOf<typeof status>['leases']
-type Asked = RequestOf<typeof acquireDirectory>
 
 export interface LeaseGateOptions {
   readonly host: Host
@@ -51,8 +51,7 @@ export class LeaseGate {
   readonly #recalls: Recalls
   readonly #backOff: BackOff
   readonly waits = new WaitTimes()
-  /** Directories whose grant is proposed, with the queue: they count as leased. */
-  readonly #granting = new Map<number, string>()
+  readonly #proposals = new Proposals()
   /** Leases that ended since the last call of `applied`. */
   #ended: number[] = []
   /** Queues that lost their leases since the start. */
@@ -119,11 +118,13 @@ export class LeaseGate {
 
   /** Whether anything is leased that requests of this connection could have to wait for. */
   mayDelay({ clientId }: ServerConnection, method: { readonly id: number }): boolean {
-    const { leases } = this.#options.replica.state
-    const total = leases.count + this.#granting.size
-    if (total === 0) return false
-    if (mayMoveQuota(method)) return true
-    return leases.queue(this.#ownOf(clientId))?.leases.size !== total
+    if (this.held + this.#proposals.grants.size === 0) return false
+    return mayMoveQuota(method) || !this.#holdsAll(clientId)
+  }
+
+  #holdsAll(clientId: string): boolean {
+    const own = this.#options.replica.state.leases.queue(this.#ownOf(clientId))
+    return own?.leases.size === this.held + this.#proposals.grants.size
   }
 
   /**
@@ -145,10 +146,21 @@ export class LeaseGate {
         for (const inodeId of leasesWithin(state, slot)) footprint.found.add(inodeId)
       }
     }
-    if (footprint.found.size === 0) return false
+    // A write is applied behind those under way, which may lead its paths into a leased directory.
+    const changing =
+      footprint.found.size === 0 && method.kind === 'write' && !this.#holdsAll(connection.clientId)
+        ? footprint.passed.find(name => this.#proposals.isChanging(name))
+        : undefined
+    if (footprint.found.size === 0 && changing === undefined) return false
     const writer = new Writer(256)
     method.request.encode(writer, request)
     const kept = writer.copy()
+    if (changing !== undefined) {
+      this.#proposals.wait(changing, () => {
+        if (connection.isOpen) again(new Reader(kept))
+      })
+      return true
+    }
     const holderOf = (inodeId: number): string => state.leases.holderOf(inodeId)?.queueId ?? ''
     this.#recalls.wait(connection, footprint.found, holderOf, () => again(new Reader(kept)))
     return true
@@ -178,7 +190,7 @@ export class LeaseGate {
   refusal(queueId: string, inodeId: number): LeaseRefusal {
     const speaker = this.#speakers.ofQueue(queueId)
     if (speaker?.connection === undefined) return { reason: 'nobody speaks for the queue', retryMs: SOON_MS }
-    const grantedTo = this.#granting.get(inodeId)
+    const grantedTo = this.#proposals.grants.get(inodeId)?.queueId
     const isTaken = grantedTo !== undefined && grantedTo !== queueId
     if (isTaken || this.#recalls.has(inodeId)) return { reason: 'others wait for it', retryMs: SOON_MS }
     // Else a request about a whole tree could find a new lease below it for ever.
@@ -195,23 +207,21 @@ export class LeaseGate {
 
   /** A write was proposed: from now on a directory that it may lease counts as leased. */
   proposed({ id }: { readonly id: number }, request: unknown): void {
-    if (id !== acquireDirectory.id) return
-    const { inodeId, queueId } = request as Asked
-    if (!this.#granting.has(inodeId)) this.#granting.set(inodeId, queueId)
+    this.#proposals.add(id, request)
   }
 
   /** The write was applied or refused, and its answer is written. */
   settled({ id }: { readonly id: number }, request: unknown): void {
-    if (id !== acquireDirectory.id) return
-    const { inodeId } = request as Asked
-    if (!this.#granting.delete(inodeId)) return
+    const inodeId = this.#proposals.settle(id, request)
+    if (inodeId === undefined) return
     const holder = this.#options.replica.state.leases.holderOf(inodeId)
     if (holder === undefined) this.#ended.push(inodeId)
     else this.#recalls.granted(inodeId, holder.queueId)
   }
 
-  /** A batch of commands was applied: those go on who waited for what was given back. */
+  /** A batch of commands was applied: those go on who waited for them, or for what was given back. */
   applied(): void {
+    this.#proposals.wake()
     if (this.#ended.length === 0) return
     const ended = this.#ended
     this.#ended = []
@@ -236,15 +246,15 @@ export class LeaseGate {
 
   #foreignTo(ownId: string): Foreign {
     const { leases } = this.#options.replica.state
-    const granting = this.#granting
+    const granting = this.#proposals.grants
     return {
       has(inodeId) {
-        const holder = leases.holderOf(inodeId)?.queueId ?? granting.get(inodeId)
+        const holder = leases.holderOf(inodeId)?.queueId ?? granting.get(inodeId)?.queueId
         return holder !== undefined && holder !== ownId
       },
       *all() {
         for (const [inodeId, { queueId }] of leases.holders) if (queueId !== ownId) yield inodeId
-        for (const [inodeId, queueId] of granting) if (queueId !== ownId) yield inodeId
+        for (const [inodeId, { queueId }] of granting) if (queueId !== ownId) yield inodeId
       },
     }
   }

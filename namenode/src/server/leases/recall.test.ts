@@ -1,4 +1,5 @@
 /** Directory leases of a served namenode: whoever else looks waits until what was answered is handed in. */
+import { SYMLINK_HOPS_MAX } from '@hopbine/common/base/limits.ts'
 import {
   acquireDirectory,
   applyQueue,
@@ -323,4 +324,41 @@ t.test('a queue for which nobody speaks gets no lease', async t => {
   await client.call(openQueue, { queueId })
   const answer = await client.call(acquireDirectory, { queueId, inodeId: top, ids: 0 })
   t.match(answer, { granted: false, reason: /speaks/ })
+})
+
+t.test('a write does not enter a leased directory by a name that is just being made', async t => {
+  for (const how of ['symlink', 'rename']) {
+    const { holder, other, top } = await start(t)
+    await other.call(rpc.symlink, { path: '/old', target: 'top' })
+    t.ok((await holder.acquire(top)).granted)
+    holder.push(fileIn(holder, top, 'f'))
+    const named =
+      how === 'symlink'
+        ? other.call(rpc.symlink, { path: '/new', target: 'top' })
+        : other.call(rpc.rename, { from: '/old', to: '/new', mode: 0 })
+    await t.rejects(mkdir(other, '/new/f'), { code: 'ALREADY_EXISTS' }, how)
+    await named
+  }
+})
+
+t.test('the longest chain of symbolic links that resolves recalls too', async t => {
+  const { holder, other, top } = await start(t)
+  await other.call(rpc.symlink, { path: '/here', target: '.' })
+  const detour = 'here/'.repeat(SYMLINK_HOPS_MAX)
+  await other.call(rpc.symlink, { path: '/last', target: `${detour}top/f` })
+  await other.call(rpc.symlink, { path: '/loop', target: 'here/loop' })
+  t.ok((await holder.acquire(top)).granted)
+  holder.push(fileIn(holder, top, 'f'))
+  await t.rejects(stat(other, '/loop'), { code: 'SYMLINK_LOOP' })
+  t.match(await stat(other, `/${detour}last`), { name: 'f' })
+})
+
+t.test('who may hold no lease uses up no ids by asking', async t => {
+  const { served, holder, other, top } = await start(t)
+  const user = served.client({ actAs: { user: 'ann', groups: ['ann'] } })
+  const asked = { queueId: holder.queueId, ids: 1000 }
+  const batch = { first: 1, principals: [], operations: [], names: 0, diskBytes: 0 }
+  await t.rejects(user.call(acquireDirectory, { ...asked, inodeId: top }), { code: 'NOT_PERMITTED' })
+  await t.rejects(user.call(applyQueue, { ...asked, ...batch }), { code: 'NOT_PERMITTED' })
+  t.equal(await mkdir(other, '/next'), top + 1)
 })
