@@ -17,6 +17,11 @@ export class LogContents {
     this.terms.reset(index, term)
   }
 
+  /** True if it holds this entry, or begins right behind it. */
+  leadsThrough(index: number, term: number): boolean {
+    return this.lastIndex >= index && this.terms.at(index) === term
+  }
+
   /** Takes note of a frame with entries behind the last. */
   noteEntries(
     { firstIndex, entries, term, isConfiguration }: Omit<FrameFacts, 'settled'>,

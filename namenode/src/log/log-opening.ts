@@ -20,16 +20,18 @@ export class LogOpening {
   readonly #contents: LogContents
   /** Last entry that the store holds. */
   readonly #baseIndex: number
+  readonly #baseTerm: number
   readonly segments: Segment[] = []
   /** Damaged segments that were let go, since the store holds all that they did. */
   readonly letGo: string[] = []
   /** Bytes behind the last sound frame that were cut. */
   tornBytes = 0
 
-  constructor(disk: LogDisk, contents: LogContents, baseIndex: number) {
+  constructor(disk: LogDisk, contents: LogContents, baseIndex: number, baseTerm: number) {
     this.#disk = disk
     this.#contents = contents
     this.#baseIndex = baseIndex
+    this.#baseTerm = baseTerm
   }
 
   /** Throws CORRUPT. */
@@ -37,7 +39,7 @@ export class LogOpening {
     const names = this.#disk.list().filter(name => name.endsWith('.log'))
     for (const [position, name] of names.entries()) this.#openOrLetGo(name, names[position + 1])
     // What the store has applied was synced: an end before that is damage, and stays as it was found.
-    if (this.#contents.lastIndex >= this.#baseIndex) this.#cutTornEnd()
+    if (this.#contents.leadsThrough(this.#baseIndex, this.#baseTerm)) this.#cutTornEnd()
   }
 
   #openOrLetGo(name: string, next: string | undefined): void {
@@ -149,10 +151,12 @@ export class LogOpening {
 
 /** Throws CORRUPT if something is missing between the store, which ends at `baseIndex`, and the log. */
 export function checkCovers(
-  { lastIndex }: LogContents,
+  contents: LogContents,
   firstIndex: number | undefined,
   baseIndex: number,
+  baseTerm: number,
 ): void {
+  const { lastIndex } = contents
   if (firstIndex !== undefined && firstIndex > baseIndex + 1) {
     throw new FsError(
       'CORRUPT',
@@ -165,6 +169,13 @@ export function checkCovers(
       'CORRUPT',
       `the log ends at ${lastIndex} but the store holds ${baseIndex}: ` +
         'log files are missing; restore a backup',
+    )
+  }
+  // Entries that were taken back show again when the frame that replaced them is lost.
+  if (!contents.leadsThrough(baseIndex, baseTerm)) {
+    throw new FsError(
+      'CORRUPT',
+      `the log and the store differ in the term of entry ${baseIndex}: restore a backup`,
     )
   }
 }

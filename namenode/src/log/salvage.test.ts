@@ -76,3 +76,12 @@ t.test('a last segment that is unreadable or gone cannot be made up for', async 
   flip(disk.segment(0), 30)
   t.throws(() => textOf(disk, 1, 1), { code: 'CORRUPT' })
 })
+
+t.test('rot in the last frame does not bring back entries that the store has seen replaced', async t => {
+  const disk = await diskAfter('v1 1@1 2@1 3@1 v2 2@2')
+  flip(disk.segment(0), disk.segment(0).indexOf('2@2 '))
+  const found = Buffer.from(disk.segment(0))
+  await t.rejects(new SegmentedLog(disk, SEGMENT_BYTES).open(2, 2), { code: 'CORRUPT' })
+  t.ok(disk.segment(0).equals(found), 'it stays as it was found')
+  t.equal(textOf(disk, 2, 2), 'v2 3@1:')
+})

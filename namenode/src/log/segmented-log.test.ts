@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isFsError } from '@hopbine/common/base/errors.ts'
 import { randomRuns } from '@hopbine/common/testing/random-runs.ts'
 import fc from 'fast-check'
 import t from 'tap'
@@ -201,7 +202,7 @@ t.test('a missing segment is noticed, first, middle or last', async t => {
   })
   await t.rejects(openLog(without(names[1])), { code: 'CORRUPT' })
   await t.rejects(openLog(without(names[2]), count), { code: 'CORRUPT', message: /log files are missing/ })
-  const enough = await openLog(without(names[0]), count)
+  const enough = await openLog(without(names[0]), count, 1)
   t.equal(enough.lastIndex, count, 'what the store holds is not missed')
 })
 
@@ -229,7 +230,7 @@ t.test('segments before an index go, the one being written stays', async t => {
   t.equal(log.firstIndex, Number(second.slice(0, 16)))
   log.removeThrough(count)
   t.equal(disk.list().filter(name => name.endsWith('.log')).length, 1)
-  t.equal((await openLog(disk.copy(), count)).lastIndex, count)
+  t.equal((await openLog(disk.copy(), count, 1)).lastIndex, count)
 })
 
 t.test('without room for the next segment rolling fails by name, and works when there is room', async t => {
@@ -260,4 +261,13 @@ t.test('on a real folder: opened, rolled, read again, cut and emptied', async t 
   again.removeThrough(12)
   await again.close()
   t.equal(readdirSync(folder).filter(name => name.endsWith('.log')).length, 1)
+})
+
+t.test('a log may go on if a segment got no name, but not if the sync of that name failed', async t => {
+  for (const syscall of ['rename', 'fsync']) {
+    const disk = await threeFrames()
+    const log = await openLog(disk)
+    disk.failRename = Object.assign(new Error('the disk is full'), { code: 'ENOSPC', syscall })
+    t.equal(await log.roll().catch(error => isFsError(error)), syscall === 'rename', syscall)
+  }
 })

@@ -99,7 +99,7 @@ export class SegmentedLog {
   /** Opens the segments and checks every frame. An empty log starts behind `baseIndex`. Throws CORRUPT. */
   async open(baseIndex: number, baseTerm: number): Promise<void> {
     this.#read(baseIndex, baseTerm)
-    checkCovers(this.#contents, this.#segments[0]?.header.firstIndex, baseIndex)
+    checkCovers(this.#contents, this.#segments[0]?.header.firstIndex, baseIndex, baseTerm)
     this.#prepareSpare()
     if (this.#segments.length === 0) await this.roll()
   }
@@ -111,8 +111,7 @@ export class SegmentedLog {
   async openBehindSnapshot(base: TermStart, configurations: readonly StoredConfiguration[]): Promise<void> {
     this.#read(base.firstIndex, base.term)
     this.#prepareSpare()
-    const { terms, lastIndex } = this.#contents
-    const leadsThrough = lastIndex >= base.firstIndex && terms.at(base.firstIndex) === base.term
+    const leadsThrough = this.#contents.leadsThrough(base.firstIndex, base.term)
     if (!leadsThrough || this.#segments.length === 0) await this.restartBehind(base, configurations)
   }
 
@@ -139,7 +138,7 @@ export class SegmentedLog {
     this.#disk.remove(SPARE_NAME)
     for (const name of this.#disk.list()) if (name.endsWith(CUT_ENDING)) this.#disk.remove(name)
     this.#contents.startBehind(baseIndex, baseTerm)
-    const opening = new LogOpening(this.#disk, this.#contents, baseIndex)
+    const opening = new LogOpening(this.#disk, this.#contents, baseIndex, baseTerm)
     // Before anything can throw, so that `close` finds what was opened.
     this.#segments = opening.segments
     opening.run()
@@ -191,6 +190,8 @@ export class SegmentedLog {
     try {
       this.#disk.rename(from, to)
     } catch (error) {
+      // If only its sync failed, the new segment would hide later entries of the old one at the next start.
+      if ((error as NodeJS.ErrnoException).syscall !== 'rename') throw error
       throw fromNodeError(error as Error, 'grow the log')
     }
   }

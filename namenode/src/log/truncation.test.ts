@@ -20,9 +20,9 @@ function frameOf(texts: readonly string[]): Buffer {
   return frame
 }
 
-async function openLog(disk: MemoryLogDisk, baseIndex = 0): Promise<SegmentedLog> {
+async function openLog(disk: MemoryLogDisk, baseIndex = 0, baseTerm = 0): Promise<SegmentedLog> {
   const log = new SegmentedLog(disk, SEGMENT_BYTES)
-  await log.open(baseIndex, 0)
+  await log.open(baseIndex, baseTerm)
   return log
 }
 
@@ -142,7 +142,7 @@ t.test(
     const third = Number(disk.list().at(2)?.slice(0, 16))
     disk.remove(second)
     await t.rejects(openLog(disk.copy()), { code: 'CORRUPT', details: { segment: first } })
-    const opened = await openLog(disk, third - 1)
+    const opened = await openLog(disk, third - 1, 1)
     t.match(opened, { firstIndex: third, lastIndex: log.lastIndex })
     t.notOk(disk.list().includes(first))
   },
@@ -258,7 +258,7 @@ class LogBesideModel {
 
   async #reopen(keep: () => boolean): Promise<void> {
     this.disk = this.disk.crash(keep)
-    this.log = await openLog(this.disk, this.log.base.firstIndex)
+    this.log = await openLog(this.disk, this.log.base.firstIndex, this.log.base.term)
   }
 
   check(): void {
@@ -309,13 +309,13 @@ t.test('configurations outlive the segments of their entries, and go when they a
   while (disk.list().length < 4) await append(log, ['y'.repeat(200)], 1)
   log.removeThrough(log.lastIndex)
   t.ok(log.firstIndex > 3)
-  t.same(known(await openLog(disk.copy(), log.lastIndex)), ['1 one', '3 two'])
+  t.same(known(await openLog(disk.copy(), log.lastIndex, 1)), ['1 one', '3 two'])
   await append(log, ['three'], 2, true)
   t.same(known(log), ['3 two', `${log.lastIndex} three`])
   log.truncate(log.lastIndex)
   await append(log, ['z'], 3)
   t.same(known(log), ['3 two'])
-  t.same(known(await openLog(disk.copy(), log.base.firstIndex)).at(-1), '3 two')
+  t.same(known(await openLog(disk.copy(), log.base.firstIndex, 1)).at(-1), '3 two')
 })
 
 t.test('a vote is kept when the segment that holds it is taken back', async t => {
