@@ -13,7 +13,8 @@ export type BlockId = Branded<'BlockId'>
 export type ShardId = Branded<'ShardId'>
 
 export const SHARD_ID_MAX = 4095
-const SEQUENCE_SPAN = 2 ** 41
+/** Sequences of a shard are below this. */
+export const SEQUENCE_SPAN = 2 ** 41
 
 /** The shard that holds the top of the tree. */
 export const ROOT_SHARD = 0 as ShardId

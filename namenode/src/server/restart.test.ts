@@ -1,5 +1,5 @@
 /** What a namenode is after it was stopped, tampered with, restored or started twice. */
-import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
   backupBegin,
@@ -177,8 +177,14 @@ t.test('a backup is the state of one moment, and comes back as it was', async t 
   t.match(events, [{ name: 'before' }, { name: 'new' }])
   t.ok((events[1]?.index ?? 0) > index + 1_000_000, 'nor an index')
   await served.stop()
+  chmodSync(file, 0o444)
   t.ok(restoreBackup(served.dataDir, file).former, 'a backup can be restored again')
+  t.equal(statSync(store(served)).mode & 0o777, 0o600, 'also a read-only one')
   await served.start()
+  const again = await served.client().call(rpc.mkdir, mkdirOf('/again'))
+  t.ok(again.status.id > made.status.id + 1_000_000, 'with other ids than the first time')
+  const feed = await served.client().call(rpc.changes, { from: 0, max: 0, waitMs: 0 })
+  t.ok((feed.events[1]?.index ?? 0) > (events[1]?.index ?? 0) + 1_000_000, 'and other indexes')
 })
 
 t.test('what is no backup is refused and nothing is touched', async t => {
@@ -193,7 +199,9 @@ t.test('what is no backup is refused and nothing is touched', async t => {
   bytes.fill(0xee, 4096, 20_000)
   writeFileSync(damaged, bytes)
   new Database(join(served.folder, 'foreign')).exec('CREATE TABLE meta (x)').close()
-  for (const name of ['junk', 'damaged', 'foreign']) {
+  copyFileSync(store(served), join(served.folder, 'spent'))
+  new Database(join(served.folder, 'spent')).exec(`UPDATE meta SET next_sequence = ${2 ** 41 - 9}`).close()
+  for (const name of ['junk', 'damaged', 'foreign', 'spent']) {
     const restore = (): unknown => restoreBackup(served.dataDir, join(served.folder, name))
     t.throws(restore, { code: 'INVALID_ARGUMENT', message: /cannot be restored/ }, name)
   }

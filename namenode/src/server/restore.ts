@@ -3,9 +3,11 @@
  * and log indexes go on far behind those of the backup, so that nothing handed out since is ever handed out
  * again.
  */
-import { copyFileSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, copyFileSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { SEQUENCE_SPAN } from '@hopbine/common/base/ids.ts'
+import { readIfThere, writeWhole } from '@hopbine/common/pki/pki-folder.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
 import Database from 'better-sqlite3'
 import { syncPath } from '../log/sync-path.ts'
@@ -18,6 +20,13 @@ import { readMembership, setAside, writeMembership } from './membership.ts'
 const GAP = 2 ** 32
 /** The same for numbers of members, where nothing tells which were given out after the backup. */
 const MEMBER_GAP = 100
+/** Says where the last restore jumped to. It lies beside the state, which may be lost by the next one. */
+const JUMP_FILE = 'restored.json'
+
+interface Counters {
+  readonly index: number
+  readonly sequence: number
+}
 
 export interface Restored {
   /** Log index that the backup stands for. */
@@ -51,7 +60,9 @@ export function restoreBackup(dataDir: string, file: string, group?: RestoredGro
   mkdirSync(fresh)
   const path = join(fresh, 'store.db')
   copyFileSync(file, path)
-  const facts = adopt(path, file)
+  // The copy has the mode of the backup, which may be read-only or open to all.
+  chmodSync(path, 0o600)
+  const facts = adopt(path, file, join(dataDir, JUMP_FILE))
   const idMax = group?.idMax ?? readMembership(dataDir)?.self ?? 0
   const members = renewRoster(path, idMax, group === undefined ? 0 : folders.length)
   syncPath(path)
@@ -91,7 +102,7 @@ function renewRoster(path: string, idMax: number, count: number): number[] {
 }
 
 /** Checks the copy and moves its counters on. */
-function adopt(path: string, file: string): Omit<Restored, 'former' | 'members'> {
+function adopt(path: string, file: string, jumpFile: string): Omit<Restored, 'former' | 'members'> {
   const refuse = (why: string): FsError =>
     new FsError('INVALID_ARGUMENT', `${file} cannot be restored: ${why}`)
   const db = openCopy(path, refuse)
@@ -101,10 +112,16 @@ function adopt(path: string, file: string): Omit<Restored, 'former' | 'members'>
       throw refuse(`it is no Hopbine backup of a known format (${version})`)
     if (db.pragma('quick_check', { simple: true }) !== 'ok') throw refuse('its pages are damaged')
     const index = db.prepare<[], number>('SELECT applied_index FROM meta').pluck().get() ?? 0
-    db.prepare('UPDATE meta SET applied_index = applied_index + ?, next_sequence = next_sequence + ?').run(
-      GAP,
-      GAP,
-    )
+    const next = db
+      .prepare(
+        `UPDATE meta SET applied_index = max(applied_index, :index) + :gap,
+           next_sequence = max(next_sequence, :sequence) + :gap
+         RETURNING applied_index AS "index", next_sequence AS sequence`,
+      )
+      .get({ ...lastJump(jumpFile), gap: GAP }) as Counters
+    if (next.sequence + GAP > SEQUENCE_SPAN)
+      throw refuse('earlier restores have used up the ids; restore an older backup onto an empty home')
+    writeWhole(jumpFile, JSON.stringify(next))
     // What queues did after the backup is unknown here: none may go on as if nothing had happened.
     db.exec('DELETE FROM directory_lease; UPDATE lease_queue SET revoked = 1')
     const root = db
@@ -115,6 +132,21 @@ function adopt(path: string, file: string): Omit<Restored, 'former' | 'members'>
     return { index, files: root?.files ?? 0, directories: (root?.directories ?? 0) + 1 }
   } finally {
     db.close()
+  }
+}
+
+/** Zeros before the first restore. Throws CORRUPT. */
+function lastJump(path: string): Counters {
+  const text = readIfThere(path)
+  try {
+    return text === undefined ? { index: 0, sequence: 0 } : (JSON.parse(text) as Counters)
+  } catch (cause) {
+    throw new FsError(
+      'CORRUPT',
+      `${path} is damaged: remove it, and restore the newest backup`,
+      {},
+      { cause },
+    )
   }
 }
 
