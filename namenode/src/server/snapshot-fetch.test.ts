@@ -1,5 +1,5 @@
 /** A snapshot from a real leader: resumed where it broke off, and fetched anew when it was damaged. */
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { create, IF_EXISTS, summary } from '@hopbine/common/protocol/metadata.ts'
@@ -44,6 +44,8 @@ t.test('a snapshot that was broken off', async t => {
 
   const sound = await brokenOff(join(group.folder, 'sound'))
   t.same(await fetchInto(group, sound, 'whole'), ['snapshot-resumed'], 'goes on where it was')
+  await t.rejects(fetchInto(group, sound, 'broken off'), { code: 'CANCELLED' })
+  t.notOk(existsSync(incomingPaths(sound).complete), 'does not pass for the whole one before it')
 
   const rotten = await brokenOff(join(group.folder, 'rotten'))
   const { store } = incomingPaths(rotten)

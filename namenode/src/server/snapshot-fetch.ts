@@ -101,6 +101,9 @@ export class SnapshotFetch {
     const { members, folder, logger } = this.#options
     const incoming = incomingPaths(folder)
     mkdirSync(incoming.folder, { recursive: true, mode: 0o700 })
+    // A fetch that failed at its very end has left the mark, and the file is about to change.
+    rmSync(incoming.complete, { force: true })
+    syncPath(incoming.folder)
     const offer = stagedOffer(folder)
     // The last byte is asked for again, so that an image which the leader has dropped is never installed.
     const size = statSync(incoming.store, { throwIfNoEntry: false })?.size ?? 0
