@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
@@ -12,6 +12,8 @@ import type { Timers } from '@hopbine/common/base/host.ts'
 import type { Logger } from '@hopbine/common/base/log.ts'
 import type { Checkpointer } from '../replica/checkpointer.ts'
 import { removeInSteps } from '../replica/large-files.ts'
+import { type Db, usedBytes } from '../store/database.ts'
+import { requireCopyRoom } from './disk-space.ts'
 
 /** Copies at a time; more: BUSY. */
 const BACKUPS_MAX = 2
@@ -37,11 +39,10 @@ export class Backups {
     this.folder = folder
     this.#checkpointer = checkpointer
     this.#timers = timers
-    // What an earlier process left is of no use to anyone.
-    rmSync(folder, { recursive: true, force: true })
   }
 
-  async begin(): Promise<{ backupId: string; sizeBytes: number; index: number }> {
+  /** Copies the store. Throws BUSY or NO_SPACE. */
+  async begin(store: Db): Promise<{ backupId: string; sizeBytes: number; index: number }> {
     if (this.#backups.size >= BACKUPS_MAX)
       throw new FsError('BUSY', `${BACKUPS_MAX} backups are open already`)
     const backupId = randomUUID()
@@ -49,6 +50,8 @@ export class Backups {
     mkdirSync(this.folder, { recursive: true })
     this.#backups.set(backupId, { path, cancel: () => undefined })
     try {
+      // The other copy may not have taken its room yet.
+      await requireCopyRoom(this.folder, usedBytes(store) * this.#backups.size, 'no room for a backup')
       const { index, bytes } = await this.#checkpointer.copyTo(path)
       this.#keep(backupId)
       return { backupId, sizeBytes: bytes, index }

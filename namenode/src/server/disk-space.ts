@@ -25,11 +25,16 @@ export async function diskReserve(
 }
 
 /** Throws NO_SPACE if so many bytes of a snapshot would take the last room of the log and the store. */
-export async function requireSnapshotRoom(folder: string, bytes: number, member: number): Promise<void> {
+export function requireSnapshotRoom(folder: string, bytes: number, member: number): Promise<void> {
+  return requireCopyRoom(folder, bytes, `member ${member} has no room for a snapshot`)
+}
+
+/** The same for any copy of the store; the message begins with `refusal`. */
+export async function requireCopyRoom(folder: string, bytes: number, refusal: string): Promise<void> {
   const missing = bytes + START_BYTES - (await diskSpace(folder)).free
   if (missing <= 0) return
   const remedy = `free ${Math.ceil(missing / 2 ** 20)} MiB on the disk of ${folder}`
-  throw new FsError('NO_SPACE', `member ${member} has no room for a snapshot: ${remedy}`)
+  throw new FsError('NO_SPACE', `${refusal}: ${remedy}`)
 }
 
 /** Resolves when there is room to start; says in the log what it waits for. */

@@ -15,6 +15,8 @@ import type { MemberId } from '../raft/messages.ts'
 import type { FirstState } from '../store/database.ts'
 
 const MEMBER_FILE = 'member.json'
+/** Holds the key by which a newcomer that enrols again gets the same number. */
+export const JOINING_KEY_FILE = 'joining.key'
 
 export interface Membership {
   readonly self: MemberId
@@ -93,6 +95,8 @@ export function firstStateOf(
 
 /** The state is durable: from now on its loss is known as one. */
 export function noteBegun(dataDir: string, { first, isNew, ...lasting }: Membership): void {
+  // From now on it may vote, so its number must never go to an emptied folder.
+  rmSync(join(dataDir, JOINING_KEY_FILE), { force: true })
   if (first !== undefined || isNew) writeMembership(dataDir, lasting)
 }
 

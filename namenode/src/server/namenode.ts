@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { FsError } from '@hopbine/common/base/errors.ts'
@@ -97,6 +97,9 @@ async function startLocked(
   const host = realHost()
   const databasePath = join(folder, 'store.db')
   const { token, credentials, tls } = await accessOf(config)
+  const copies = join(folder, 'backups')
+  // What an earlier process left there is of no use, and may be what fills the disk.
+  rmSync(copies, { recursive: true, force: true })
   await waitForSpace(folder, logger)
   await bringState(config, { token, tls, folder, logger })
   const state = openState(config, databasePath)
@@ -123,12 +126,12 @@ async function startLocked(
   const serves = (): boolean => running?.door.leading !== undefined
   const foundation: Foundation = {
     ...{ host, logger, replica, checkpointer, token, credentials, folder },
-    backups: new Backups(join(folder, 'backups'), checkpointer, host.timers, logger),
+    backups: new Backups(copies, checkpointer, host.timers, logger),
     metrics: new Metrics(),
     members: member?.members,
     snapshots: member?.snapshots,
     steward: member?.stewardOf({ replica, serves, onChanged: () => running?.announceGroup() }),
-    growIntoGroup: () => growIntoGroup(config, replica, reopen),
+    growIntoGroup: () => growIntoGroup(config, replica, reopen, logger),
     startedMs: host.clock.monotonicMs(),
     droppableSince: () => host.clock.wall().seconds - holdSeconds,
   }

@@ -17,8 +17,11 @@ export interface OpenShard extends Ports {
   release(): void
 }
 
-/** Closes the shard and opens it again, after `before`. Only the first call of one opening counts. */
-export type Reopen = (before?: (ports: Ports) => Promise<void>) => void
+/**
+ * Closes the shard and opens it again, after `before`, which may call it off by answering false. Calls count
+ * for nothing while an earlier one of the same opening stands.
+ */
+export type Reopen = (before?: (ports: Ports) => Promise<boolean>) => void
 
 /** `open` gets the ports of the opening before. The first failure to open is thrown, later ones are fatal. */
 export async function keepOpen(
@@ -35,7 +38,8 @@ export async function keepOpen(
       current = current
         .then(async shard => {
           if (shard === undefined) return undefined
-          await before?.(shard)
+          isAsked = (await before?.(shard)) ?? true
+          if (!isAsked) return shard
           await shard.stop()
           shard.release()
           return isStopped ? undefined : openOnce(shard)

@@ -91,7 +91,7 @@ export function sessionMethods(parts: Parts): ReadonlyMap<number, SessionMethod>
     })),
     ...lockMethods(parts.locks),
     row(pullSnapshot, true, request => parts.snapshotSource.pull(request)),
-    row(backupBegin, true, () => parts.backups.begin()),
+    row(backupBegin, true, () => parts.backups.begin(parts.replica.state.db)),
     row(backupRead, true, async ({ backupId, offset, length }) => ({
       data: await parts.backups.read(backupId, offset, length),
     })),

@@ -68,6 +68,12 @@ export function openDatabase(path: string, options: DatabaseOptions, first: Firs
   return db
 }
 
+/** Bytes of the pages in use: about what a copy takes. */
+export function usedBytes(db: Db): number {
+  const figure = (name: string): number => db.pragma(name, { simple: true }) as number
+  return (figure('page_count') - figure('freelist_count')) * figure('page_size')
+}
+
 function versionOf(db: Db): number {
   return db.pragma('user_version', { simple: true }) as number
 }

@@ -4,6 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -16,6 +17,7 @@ import {
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { backupBegin } from '@hopbine/common/protocol/cluster.ts'
 import { mkdir, stat } from '@hopbine/common/protocol/metadata.ts'
 import t from 'tap'
 import { type LogDisk, type LogFile, realLogDisk } from '../../log/log-disk.ts'
@@ -197,6 +199,23 @@ t.test(
     await group.untilMembers('1 2')
   },
 )
+
+t.test('a backup neither fills the disk nor keeps a namenode from starting', { skip }, async t => {
+  const group = await ServedGroup.start(t, 1, WATCHED)
+  await group.stopMember(1)
+  const folder = join(disks[0] as string, 'backing-up')
+  moveTo(folder, group.dataDir(1))
+  // As a crash during the copy leaves it.
+  const backups = join(folder, 'shard-0', 'backups')
+  mkdirSync(backups)
+  fillUp(backups, MIB)
+  await group.startMember(1, WATCHED)
+  const client = group.clientOf(await group.leader(), PATIENT_MS)
+  fillUp(folder, 16 * MIB)
+  await t.rejects(client.call(backupBegin, {}), { code: 'NO_SPACE', message: /no room for a backup/ })
+  rmSync(join(folder, 'filler'))
+  await t.resolves(client.call(backupBegin, {}))
+})
 
 function moveTo(target: string, folder: string): void {
   cpSync(folder, target, { recursive: true })

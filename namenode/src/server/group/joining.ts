@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import type { Logger } from '@hopbine/common/base/log.ts'
 import { readIfThere, writeWhole } from '@hopbine/common/pki/pki-folder.ts'
 import { enrolCertifiedNamenode, enrolNamenode } from '@hopbine/common/protocol/members.ts'
 import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
@@ -13,7 +14,7 @@ import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
 import type { Member } from '../../cluster/members.ts'
 import { noteMembers, raiseVersion } from '../../operations/group-members.ts'
 import type { Replica } from '../../replica/replica.ts'
-import { readMembership, writeMembership } from '../membership.ts'
+import { JOINING_KEY_FILE, readMembership, writeMembership } from '../membership.ts'
 import type { Reopen } from '../reopening.ts'
 import { acceptedVersion, advertisedHost, type GroupConfig } from './group-member.ts'
 
@@ -36,7 +37,7 @@ export async function enrol(
     throw new FsError('ALREADY_EXISTS', `${dataDir} holds a filesystem of its own: join with an empty folder`)
   }
   mkdirSync(dataDir, { recursive: true, mode: 0o700 })
-  const keyFile = join(dataDir, 'joining.key')
+  const keyFile = join(dataDir, JOINING_KEY_FILE)
   const key = readIfThere(keyFile) ?? randomBytes(16).toString('hex')
   writeWhole(keyFile, key)
   const request = { ...own, key, version: PROTOCOL_VERSION }
@@ -53,14 +54,22 @@ export async function enrol(
 }
 
 /** Has a namenode without a group open again as the only voter of one. Throws INVALID_ARGUMENT. */
-export function growIntoGroup(config: GroupConfig, replica: Replica, reopen: Reopen): void {
+export function growIntoGroup(config: GroupConfig, replica: Replica, reopen: Reopen, logger: Logger): void {
   const { roster } = replica.state
   const self = roster.present[0]?.id ?? roster.nextId
   const host = advertisedHost(config, self)
   const version = acceptedVersion(config, noteMembers.method.since)
   reopen(async ({ port }) => {
-    await replica.proposeOwn(raiseVersion, { version })
-    await replica.proposeOwn(noteMembers, { found: [{ id: self, host, port }], left: [] })
+    try {
+      await replica.proposeOwn(raiseVersion, { version })
+      await replica.proposeOwn(noteMembers, { found: [{ id: self, host, port }], left: [] })
+    } catch (error) {
+      if (!isFsError(error)) throw error
+      // Its log is busy or full. The caller was told to ask again.
+      logger.warn({ message: error.message }, 'group-not-founded')
+      return false
+    }
     writeMembership(config.dataDir, { self, voters: [self] })
+    return true
   })
 }
