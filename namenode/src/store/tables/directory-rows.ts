@@ -61,7 +61,8 @@ export class DirectoryRows {
     const waiting = new Map<number, DirectoryRow[]>()
     for (const row of this.rows()) {
       if (row.parentId === 0 || table.findId(row.parentId) >= 0) addWithWaiting(table, row, waiting)
-      else waiting.set(row.parentId, [...(waiting.get(row.parentId) ?? []), row])
+      else if (waiting.has(row.parentId)) waiting.get(row.parentId)?.push(row)
+      else waiting.set(row.parentId, [row])
     }
     assert(waiting.size === 0, 'every directory hangs below the root or the reclaim directory')
     return table
@@ -93,7 +94,7 @@ function addWithWaiting(
     const children = waiting.get(row.id)
     if (children === undefined) continue
     waiting.delete(row.id)
-    ready.push(...children)
+    for (const child of children) ready.push(child)
   }
 }
 
