@@ -1,6 +1,8 @@
 /** Questions about leased directories and what is in them, answered as the namenode would. */
+
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { LIST_PAGE_MAX } from '@hopbine/common/base/limits.ts'
+import { LEASE_ENTRIES_MAX } from '@hopbine/common/protocol/directory-leases.ts'
 import { parseInodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type {
   access,
@@ -73,6 +75,8 @@ export function localList(
   const detour = enter(state, directory, caller, 'look')
   if (detour !== undefined) return detour
   requireRight(directory.status, caller, READ | EXECUTE)
+  // Each change between two pages would have all names sorted again.
+  if (directory.entries.size > LEASE_ENTRIES_MAX) return Detour.forward
   const names = directory.sorted
   const limit = Math.min(max === 0 ? LIST_PAGE_MAX : max, LIST_PAGE_MAX)
   const start = after === '' ? 0 : behind(names, after)

@@ -110,7 +110,7 @@ function problemOf(tx: Tx, queue: LeaseQueue, request: Request, slot: number): L
 
 /** Whether another queue holds a directory below; costs as much as others hold. */
 function isAboveOthers(tx: Tx, queue: LeaseQueue, slot: number): boolean {
-  if (tx.leases.count === queue.leases.size) return false
+  if (tx.leases.count === queue.leases.size || tx.directories.subdirectories[slot] === 0) return false
   for (const [inodeId, holder] of tx.leases.holders) {
     if (holder !== queue && tx.directories.isWithin(tx.directories.slotOf(inodeId), slot)) return true
   }

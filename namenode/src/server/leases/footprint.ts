@@ -131,8 +131,8 @@ export class Footprint {
 
   #end(slot: number, reach: Reach): void {
     this.#visit(slot)
-    if (reach === 'itself') return
     const { directories } = this.#tx
+    if (reach === 'itself' || directories.subdirectories[slot] === 0) return
     for (const id of this.#foreign.all()) {
       const at = directories.findId(id)
       if (at < 0) continue
