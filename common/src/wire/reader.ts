@@ -66,7 +66,8 @@ export class Reader {
   int(): number {
     const value = this.f64()
     if (!Number.isSafeInteger(value)) throw new FsError('BAD_FRAME', 'a whole number was expected')
-    return value
+    // −0 would stay so in memory and come back from SQLite as 0: replicas would differ after a restart.
+    return value + 0
   }
 
   text(): string {

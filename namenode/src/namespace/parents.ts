@@ -24,6 +24,12 @@ export interface Missing {
   readonly last: string
 }
 
+/** Ids to draw for a path with its parents: one for each component, however many exist. */
+export function idsForPath(path: string): number {
+  checkPath(path)
+  return path.split('/').length
+}
+
 /** Throws NOT_A_DIRECTORY when something else is in the way. */
 export function missingParents(tx: Tx, caller: Caller, path: string): Missing {
   checkPath(path)

@@ -4,6 +4,7 @@
  */
 
 import { FsError } from '@hopbine/common/base/errors.ts'
+import { ORPHAN_INODE } from '@hopbine/common/base/ids.ts'
 import type { Principal } from '@hopbine/common/rpc/principal.ts'
 import type { Acl } from '@hopbine/common/rules/acl.ts'
 import {
@@ -35,6 +36,10 @@ export function callerOf(tx: Tx, principal: Principal): Caller {
 }
 
 export function requireDirectoryAccess(tx: Tx, caller: Caller, slot: number, wanted: number): void {
+  // The path of an inode without a name leads there.
+  if (wanted & WRITE && tx.directories.id[slot] === ORPHAN_INODE) {
+    throw new FsError('NOT_FOUND', 'the file has no name any more')
+  }
   if (caller.tenant !== undefined) return caller.tenant.requireDirectory(slot, wanted)
   if (isPlatformDirectory(tx, slot)) return requireOutsiderAccess(tx, caller.superuser, slot, wanted)
   if (caller.superuser) return

@@ -1,4 +1,4 @@
-import { createUnnamed, link, releaseOrphans } from '@hopbine/common/protocol/metadata.ts'
+import { createUnnamed, link, RENAME, releaseOrphans, rename } from '@hopbine/common/protocol/metadata.ts'
 import t from 'tap'
 import { openShard } from '../testing/test-shard.ts'
 
@@ -57,5 +57,17 @@ t.test('needs a directory, the right to write into it, and room for a name', asy
   t.throws(() => make(operator, '/none'), { code: 'NOT_FOUND' })
   t.throws(() => make(shard.as('ada'), '/closed'), { code: 'ACCESS_DENIED' })
   t.throws(() => make(operator, '/full'), { code: 'QUOTA_EXCEEDED' })
+  shard.verify()
+})
+
+t.test('nothing is renamed from or to the hidden place of a file without a name', async t => {
+  const { shard, operator } = openShard()
+  const { status } = operator.write(createUnnamed, { directory: '/', mode: 0o600 })
+  const hidden = `/.reserved/.inodes/${status.id}`
+  operator.mkdir('/d')
+  const gone = { code: 'NOT_FOUND' }
+  t.throws(() => operator.write(rename, { from: '/d', to: hidden, mode: RENAME.exchange }), gone)
+  t.throws(() => operator.write(rename, { from: hidden, to: '/f', mode: RENAME.replace }), gone)
+  operator.write(releaseOrphans, { inodeIds: [status.id] })
   shard.verify()
 })

@@ -18,7 +18,7 @@ import { int, list, record, text } from '@hopbine/common/wire/codec.ts'
 import { addInode, dropEntry } from '../namespace/entries.ts'
 import { beginLease, closeIfLast, requireTakeable } from '../namespace/lease.ts'
 import { keepOrphan } from '../namespace/orphans.ts'
-import { makeParents, missingParents } from '../namespace/parents.ts'
+import { idsForPath, makeParents, missingParents } from '../namespace/parents.ts'
 import {
   type Caller,
   callerOf,
@@ -43,7 +43,7 @@ export const create = write({
   method,
   command: record({ request: method.request, firstId: int, silent: list(text), elsewhere: openElsewhere }),
   prepare(request, context) {
-    const ids = request.createParents ? request.path.split('/').length : 1
+    const ids = request.createParents ? idsForPath(request.path) : 1
     return {
       request: withDefaults(request),
       firstId: context.drawIds(ids),

@@ -2,7 +2,7 @@
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { mkdirs as method } from '@hopbine/common/protocol/metadata.ts'
 import { int, record } from '@hopbine/common/wire/codec.ts'
-import { makeParents, missingParents } from '../namespace/parents.ts'
+import { idsForPath, makeParents, missingParents } from '../namespace/parents.ts'
 import { callerOf } from '../namespace/permission.ts'
 import { resolveTarget } from '../namespace/resolve.ts'
 import { statusFor } from '../namespace/status.ts'
@@ -14,8 +14,7 @@ export const mkdirs = write({
   command: record({ request: method.request, firstId: int }),
   prepare: (request, context) => ({
     request,
-    // One for each component is enough, however many exist.
-    firstId: context.drawIds(request.path.split('/').length),
+    firstId: context.drawIds(idsForPath(request.path)),
   }),
   apply(tx, context, { request, firstId }) {
     const caller = callerOf(tx, context)
