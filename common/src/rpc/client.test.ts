@@ -135,3 +135,20 @@ t.test('a write whose answer may be forgotten by now is not sent again', async t
   await t.rejects(client.call(make, {}), { code: 'SESSION_EXPIRED', message: /make was sent over 5 minutes/ })
   t.equal(asked, 3, 'younger ones are; the time counts from the first try')
 })
+
+t.test(
+  'a write that others overtook gets a new number, unless an earlier try may have been applied',
+  async t => {
+    const { mirror, path } = await served(t)
+    const make = method(901, 'make', 'write', 1, nothing, nothing)
+    const numbers: number[] = []
+    mirror.dispatch = (connection, { sequence }) => {
+      if (numbers.push(sequence) === 2) return connection.destroy()
+      throw new FsError('SESSION_EXPIRED', 'no longer kept', { sequence })
+    }
+    const client = new RpcClient({ address: { path } })
+    t.teardown(() => client.close())
+    await t.rejects(client.call(make, {}), { code: 'SESSION_EXPIRED' })
+    t.same(numbers, [1, 2, 2])
+  },
+)

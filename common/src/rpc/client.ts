@@ -224,6 +224,9 @@ export class RpcClient implements RpcCaller {
         for (const before of this.#before) before(method.id, request)
         return await connection.call(method, request, { sequence, behind, principal })
       } catch (error) {
+        // Thousands of later writes overtook it while it waited there. Sent only once, it was not applied.
+        const isOvertaken = isFsError(error, 'SESSION_EXPIRED') && error.details.sequence === sequence
+        if (isOvertaken && pauseMs === PAUSE_MS_MIN) return this.call(method, request, options)
         if (!isFsError(error) || error.retry === 'never' || this.#closed) throw error
         if (performance.now() + pauseMs > deadline || options.signal?.aborted) throw error
         const isPassedOn = error.code === 'NOT_LEADER' && this.#leave(connection, error)
