@@ -45,6 +45,7 @@ export const command = defineCommand({
     'Prints one line for each problem, then totals. Exit code 1 unless all is sound or was repaired.',
     'A block with fewer copies than its file wants is a warning as long as it has a sound one. Blocks that',
     'nothing needs are none: datanodes remove them when they have been kept for their time.',
+    'No namenode answers anything else while the metadata is checked: choose a quiet time for a large tree.',
   ],
   async run({ values }) {
     const out = new Printer()
