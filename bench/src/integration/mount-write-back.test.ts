@@ -43,3 +43,14 @@ t.test('is saved by itself; an idle writer lets go of its lease and can go on', 
   await idle.sync()
   t.ok((await client.readFile('/idle')).equals(Buffer.concat([bytes, bytes])))
 })
+
+t.test('more large files are written at a time than a datanode takes streams from one client', async t => {
+  const script = [
+    'import os',
+    'files = [os.open(f"log-{n}", os.O_WRONLY | os.O_CREAT) for n in range(540)]',
+    'for file in files: os.write(file, bytes(70_000)); os.fsync(file)',
+    'os.write(file, b"end"); os.close(file)',
+  ]
+  await mount.run('python3', '-c', script.join('\n'))
+  t.equal((await client.readFile('/log-539')).length, 70_003)
+})

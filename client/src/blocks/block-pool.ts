@@ -14,6 +14,8 @@ const READERS_MAX = 16
 const WAITING_MAX = 4096
 /** Open writers of one address; each holds a connection while it is open; more: BUSY. */
 const WRITERS_MAX = 512
+/** From so many on, writers do not keep their connections between two flushes. */
+const CROWD = WRITERS_MAX / 4
 /** Idle connections kept for one address. */
 const IDLE_MAX = 16
 /** An idle connection is closed after so long, in milliseconds. */
@@ -63,6 +65,12 @@ export class BlockPool {
       this.#leave(node, purpose)
       throw error
     }
+  }
+
+  /** A writer that has nothing more to send should make room. */
+  get isCrowded(): boolean {
+    for (const { writers } of this.#nodes.values()) if (writers >= CROWD) return true
+    return false
   }
 
   /** Ends every idle connection; lent ones end when they are released. */

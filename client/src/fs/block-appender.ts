@@ -62,11 +62,13 @@ export class BlockAppender {
 
   /** Resolves when everything appended is at every member and listed in `extents`. */
   async flush(): Promise<void> {
+    if (this.#pool.isCrowded) return this.finish()
     await this.#settle(open => open.flush())
   }
 
   /** Resolves when everything appended is on disk at every member and listed in `extents`. */
   async sync(): Promise<void> {
+    if (this.#pool.isCrowded) return this.finish()
     await this.#settle(open => open.sync())
     await this.#sealCopies()
   }

@@ -202,3 +202,15 @@ t.test('connections that show no capability make room for those that do', async 
   for (const peer of [late, early]) t.equal((await peer.read(block)).length, 10)
   for (const peer of [early, late, ...idle]) peer.close()
 })
+
+t.test('connections that are only kept make room for a new one', async t => {
+  const temp = await TempDatanode.start(t)
+  await temp.hold(100, Buffer.alloc(10))
+  const peers = []
+  for (let i = 0; i <= CONNECTIONS_MAX; i++) {
+    const peer = await temp.peer()
+    peers.push(peer)
+    if ((await peer.read(temp.locate(100))).length !== 10) t.fail(`reader ${i}`)
+  }
+  for (const peer of peers) peer.close()
+})

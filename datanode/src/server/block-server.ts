@@ -18,7 +18,7 @@ const ANONYMOUS_MS = 30_000
 export class BlockServer {
   readonly #service: BlockService
   readonly #listing: BlockListing
-  readonly #channels = new Set<BlockChannel>()
+  readonly #channels = new Map<BlockChannel, BlockSession>()
   /** Those that have shown no valid capability yet, oldest first, with their deadlines. */
   readonly #anonymous = new Map<BlockChannel, NodeJS.Timeout>()
   readonly #servers: Server[] = []
@@ -43,7 +43,7 @@ export class BlockServer {
   /** Stops listening and ends every connection. */
   async close(): Promise<void> {
     const ended = this.#servers.map(server => new Promise<void>(resolve => server.close(() => resolve())))
-    for (const channel of this.#channels) channel.destroy()
+    for (const channel of this.#channels.keys()) channel.destroy()
     await Promise.all(ended)
   }
 
@@ -59,7 +59,7 @@ export class BlockServer {
   #accept(socket: Socket): void {
     if (this.#channels.size >= CONNECTIONS_MAX) {
       // A deadline alone would leave the port to whoever connects again fastest.
-      const [oldest] = this.#anonymous.keys()
+      const [oldest = this.#idle()] = this.#anonymous.keys()
       oldest?.destroy()
     }
     const session = new BlockSession(this.#service, this.#listing, {
@@ -68,13 +68,20 @@ export class BlockServer {
     })
     const channel = BlockChannel.accept(socket, session)
     session.attach(channel)
-    this.#channels.add(channel)
+    this.#channels.set(channel, session)
     this.#anonymous.set(channel, setTimeout(() => channel.destroy(), ANONYMOUS_MS).unref())
     this.#service.counters.connections.set(this.#channels.size)
     channel.limitSilence(SILENCE_MS)
     if (this.#channels.size > CONNECTIONS_MAX) {
       channel.failAndEnd(0, new FsError('BUSY', `the datanode serves ${CONNECTIONS_MAX} connections`))
     }
+  }
+
+  /** One that a client only keeps for later; it connects again then. */
+  #idle(): BlockChannel | undefined {
+    for (const [channel, { isIdle }] of this.#channels)
+      if (isIdle && channel.unsentBytes === 0) return channel
+    return undefined
   }
 
   #endDeadline(channel: BlockChannel): void {

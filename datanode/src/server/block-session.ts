@@ -54,6 +54,10 @@ export class BlockSession implements ChannelHandler {
     this.#channel = channel
   }
 
+  get isIdle(): boolean {
+    return !this.#isBusy && this.#write === undefined
+  }
+
   frame(kind: number, request: number, head: Reader, dataBytes: number): Uint8Array | undefined {
     if (this.#write !== undefined && request === this.#request) {
       return this.#write.frame(kind, head, dataBytes)

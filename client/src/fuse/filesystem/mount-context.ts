@@ -4,6 +4,7 @@ import type { Logger } from '@hopbine/common/base/log.ts'
 import { childPath, inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import type { FileStatus as WireStatus } from '@hopbine/common/protocol/types.ts'
 import type { RpcCaller } from '@hopbine/common/rpc/client.ts'
+import { inParallel } from '../../fs/parallel.ts'
 import type { Session } from '../../fs/session.ts'
 import type { LeasedNamespace, MountClient } from '../../leases/leased-namespace.ts'
 import { ROOT_NODE } from '../protocol/constants.ts'
@@ -20,12 +21,16 @@ import type { KernelCache, Stamp } from './kernel-cache.ts'
 import { PageNotifier } from './kernel-pages.ts'
 import type { MountLocks } from './mount-locks.ts'
 import type { NodeTable } from './node-table.ts'
+import type { OpenFile } from './open-file.ts'
 import type { OpenInodes } from './open-inodes.ts'
 import { NO_VERSION, versionOf } from './page-versions.ts'
 import { Removals } from './removals.ts'
 import { SecondTries } from './second-tries.ts'
 import { StridedReads } from './strided-reads.ts'
 import { WriteMemory } from './write-memory.ts'
+
+/** Files that are saved at a time where all are: each may need a connection to a datanode. */
+const SAVES_MAX = 64
 
 export interface MountParts {
   /** The mount's own session: reads and writes of what was opened with right. */
@@ -159,11 +164,19 @@ export class MountContext {
   /** Saves what every open file has written. Throws the first failure after all were tried. */
   async syncAll(): Promise<void> {
     await this.parts.accessTimes.tell()
-    const results = await Promise.allSettled([...this.parts.nodes.openFiles()].map(file => file.sync()))
+    const failures: unknown[] = []
+    await this.withEachWritten(file => file.sync().catch(error => void failures.push(error)))
     await this.parts.leases?.sync()
     await this.removals.released()
-    const failed = results.find(result => result.status === 'rejected')
-    if (failed !== undefined) throw failed.reason
+    if (failures.length > 0) throw failures[0]
+  }
+
+  withEachWritten(save: (file: OpenFile) => Promise<void>): Promise<void> {
+    return inParallel(
+      [...this.parts.nodes.openFiles()].filter(file => file.hasWriter),
+      SAVES_MAX,
+      save,
+    )
   }
 
   /** A name moved: open files behind it are known by the new one. */

@@ -3,25 +3,28 @@
  * at other mounts and outlives this one. A file that is not written any more also gives its lease and its
  * open block back, which would not outlast a sleep of this machine or a restart of a datanode.
  */
+
 import { isFsError } from '@hopbine/common/base/errors.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
+import { SoleOwner } from './project-view.ts'
 
 /** Between two rounds, in milliseconds: well within the life of a block's capability. */
 const ROUND_MS = 10_000
-const OWNER_MAY_WRITE = 0o200
 
-/** Returns what ends it. */
+/**
+ * Returns what ends it. Not for a mount that mode bits bind: it could not lease again what was made read-only
+ * while it is open.
+ */
 export function startWriteBack(context: MountContext): () => void {
-  const { nodes, isOperator } = context.parts
-  const saving = new Set<OpenFile>()
-  const timer = setInterval(() => {
-    for (const file of nodes.openFiles()) {
-      const mayLeaseAgain = isOperator || (file.mode & OWNER_MAY_WRITE) !== 0
-      if (!file.hasWriter || !mayLeaseAgain || saving.has(file)) continue
-      saving.add(file)
-      void save(context, file).finally(() => saving.delete(file))
-    }
+  const { isOperator, identity } = context.parts
+  if (!isOperator && !(identity instanceof SoleOwner)) return () => undefined
+  let isSaving = false
+  const timer = setInterval(async () => {
+    if (isSaving) return
+    isSaving = true
+    await context.withEachWritten(file => save(context, file))
+    isSaving = false
   }, ROUND_MS).unref()
   return () => clearInterval(timer)
 }
