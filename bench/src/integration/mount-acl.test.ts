@@ -2,6 +2,7 @@
 /** POSIX ACLs on a real mount: the kernel and the namenode decide alike for two users, and tools work. */
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs/promises'
+import { fileURLToPath } from 'node:url'
 import { FileSystem } from '@hopbine/client/index.ts'
 import { getAcl } from '@hopbine/common/protocol/acl.ts'
 import t from 'tap'
@@ -11,9 +12,12 @@ import { Mounted } from './mounted.ts'
 
 requireMounting(t, 'NO ACL OF THE MOUNT WAS TESTED')
 
+const INSTALLER = fileURLToPath(new URL('../../../scripts/apt-packages', import.meta.url))
+const INSTALL_MS = 240_000
 /** Users and groups without a name on this machine: they go by their digits. */
 const [ADA, EVE, LAB] = [4001, 4002, 4005]
 
+const skip = installTools()
 t.setTimeout(600_000)
 const cluster = await ProcessCluster.open({ datanodes: 1, mustOwn: true, keep: false, transport: 'unix' })
 const home = cluster.home.path
@@ -154,10 +158,14 @@ t.test('names that this machine does not know stay when an ACL is edited here', 
   )
 })
 
-t.test('setfacl, getfacl, ls and cp work', async t => {
-  const missing = ['setfacl', 'getfacl'].filter(name => spawnSync(name, ['--version']).error !== undefined)
-  if (missing.length > 0)
-    return void t.pass('skipped', { skip: `NOT TESTED: ${missing} not installed (acl)` })
+/** Installs the tools if they are missing. Why they cannot be had; false if they are there. */
+function installTools(): string | false {
+  if (spawnSync('setfacl', ['--version']).error === undefined) return false
+  const { status, stderr } = spawnSync(INSTALLER, ['acl'], { timeout: INSTALL_MS })
+  return status !== 0 && `NOT TESTED: acl could not be installed: ${String(stderr).trim().split('\n').at(-1)}`
+}
+
+t.test('setfacl, getfacl, ls and cp work', { skip }, async t => {
   await fs.writeFile(at('tool'), 'x')
   await fs.chmod(at('tool'), 0o640)
   await mounted.run('setfacl', '-m', `u:${ADA}:rwx,g:${LAB}:r`, 'tool')
