@@ -17,14 +17,16 @@ const ANSWERS: Readonly<Record<string, string>> = { OK: DONE, EEXIST: 'ALREADY_E
 /** Prints a `Noted` for each call. Times are taken right around it, on a clock that all processes share. */
 const RACER = `
 import errno, json, os, random, sys, time
-os.chdir(sys.argv[1]); random.seed(sys.argv[2]); noted = []
+os.chdir(sys.argv[1]); random.seed(sys.argv[2]); noted = []; directories = sys.argv[4] == "directories"
 for _ in range(int(sys.argv[3])):
     f = random.choice(["create", "create", "rename", "rename", "rename", "delete"])
     path, to = random.sample("abcdef", 2)
     fd, inode, answer, start = None, 0, "OK", time.monotonic()
     try:
-        if f == "create": fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        if f == "create" and directories: os.mkdir(path)
+        elif f == "create": fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         elif f == "rename": os.rename(path, to)
+        elif directories: os.rmdir(path)
         else: os.unlink(path)
     except OSError as error: answer = errno.errorcode[error.errno]
     end = time.monotonic()
@@ -47,15 +49,18 @@ interface Noted {
 
 /**
  * One program in each of `folders`, which are meant to show one empty directory, makes `calls` calls. The
- * history ends with what each folder then lists; afterwards they are empty again.
+ * history ends with what each folder then lists; afterwards they are empty again. Directories stay empty, so
+ * the rules of files hold for them.
  */
 export async function raceRound(
   folders: readonly string[],
   calls: number,
   seed: string,
+  kind: 'files' | 'directories' = 'files',
 ): Promise<HistoryCall[]> {
   const racers = folders.map(async (folder, process) => {
-    const { stdout } = await runFile('python3', ['-c', RACER, folder, `${seed} ${process}`, String(calls)])
+    const args = [folder, `${seed} ${process}`, String(calls), kind]
+    const { stdout } = await runFile('python3', ['-c', RACER, ...args])
     return (JSON.parse(stdout) as Noted[]).map(noted => {
       const { answer, startMs, endMs } = noted
       return { process, call: callOf(noted), answer: ANSWERS[answer] ?? answer, startMs, endMs, place: endMs }
@@ -67,7 +72,9 @@ export async function raceRound(
     const answer = await listingOf(folder)
     history.push({ process, call: { f: 'list', path: '' }, answer, startMs: endMs, endMs, place: endMs })
   }
-  for (const folder of folders) for (const name of await readdir(folder)) await rm(join(folder, name))
+  for (const folder of folders) {
+    for (const name of await readdir(folder)) await rm(join(folder, name), { recursive: true })
+  }
   return history
 }
 
@@ -76,11 +83,12 @@ function callOf({ f, path, to, inode }: Noted): TreeCall {
   return f === 'rename' ? { f, path, to, replaces: true } : { f, path }
 }
 
-/** In the form of `FileTree`. */
+/** In the form of `FileTree`. mkdir(2) does not say what it made, so every directory counts as inode 0. */
 async function listingOf(folder: string): Promise<string> {
-  const entries = (await readdir(folder)).map(
-    async name => `${name}=${(await lstat(join(folder, name))).ino}@0`,
-  )
+  const entries = (await readdir(folder)).map(async name => {
+    const found = await lstat(join(folder, name))
+    return `${name}=${found.isDirectory() ? 0 : found.ino}@0`
+  })
   return (await Promise.all(entries)).sort().join(' ')
 }
 

@@ -15,6 +15,7 @@ const options = [
   { name: 'calls', type: 'count', minimum: 1, default: 100_000, sentence: 'Calls of all programs together.' },
   { name: 'programs', type: 'count', minimum: 1, default: 2, sentence: 'Programs on each mount.' },
   { name: 'seed', type: 'count', default: 1, sentence: 'Of the calls.' },
+  { name: 'directories', type: 'flag', sentence: 'Race for empty directories instead of files.' },
 ] as const
 
 /** Calls that are judged together; the checker's work grows with their square. */
@@ -28,17 +29,18 @@ export const workload = defineWorkload({
   options,
   datanodes: () => 1,
   mustOwn: true,
-  async measure(bench, { calls, programs, seed }, repetition) {
+  async measure(bench, { calls, programs, seed, directories }, repetition) {
     const home = bench.cluster.home.path
     const mounts = [await Mounted.start(home), await Mounted.start(home)] as const
     const name = `race-${bench.run}-${repetition}`
     const folders = mounts.flatMap(mount => Array<string>(programs).fill(mount.path(name)))
     const each = Math.ceil(Math.min(calls, ROUND_CALLS) / folders.length)
+    const kind = directories ? 'directories' : 'files'
     const metrics = { errors: 0, operations: 0, changes: 0, slowestMillis: 0 }
     try {
       await mkdir(mounts[0].path(name))
       for (let round = 1; metrics.operations < calls; round++) {
-        const racing = raceRound(folders, each, `${seed} ${repetition} ${round}`)
+        const racing = raceRound(folders, each, `${seed} ${repetition} ${round}`, kind)
         if (!(await within(racing, ROUND_MS_MAX))) throw new BenchError(`round ${round} hangs`)
         const history = await racing
         metrics.operations += each * folders.length
