@@ -54,10 +54,14 @@ export function readDirectoryPlus(
   const undo = (): void => {
     for (const entry of remembered) context.forgetEntry(entry)
   }
-  const addDot = (name: string, inode: number, type: number, cookie: number): boolean =>
+  const addName = (name: string, inode: number, type: number, cookie: number): boolean =>
     page.addPlus(name, type, cookie, inode, undefined)
-  if (!addDots(reader, body.offset, addDot)) return { parts: [page.finish()] }
+  if (!addDots(reader, body.offset, addName)) return { parts: [page.finish()] }
+  const askedMs = context.parts.cache.stamp().sentMs
   const read = eachEntry(reader, body.offset, (status, cookie, stamp) => {
+    if (stamp.sentMs < askedMs && !isStillTrue(context, status.id, stamp)) {
+      return addName(status.name, status.id, entryType(status.kind), cookie)
+    }
     const entry = context.entry(status, header.nodeId, stamp)
     if (page.addPlus(status.name, entryType(status.kind), cookie, status.id, entry)) {
       remembered.push(entry)
@@ -70,6 +74,16 @@ export function readDirectoryPlus(
     context.parts.cache.tellListing(reader.inodeId)
     return { parts: [page.finish()], undo }
   })
+}
+
+/**
+ * Whether an entry that was fetched for an earlier request may be told with its attributes. The kernel takes
+ * them for newer than all that happened before this request, its own changes included.
+ */
+function isStillTrue({ parts: { cache, nodes } }: MountContext, inodeId: number, stamp: Stamp): boolean {
+  return (
+    !cache.hasChangedHere(stamp) && nodes.openFile(inodeId) === undefined && cache.isFresh(stamp, inodeId)
+  )
 }
 
 export function releaseDirectory(context: MountContext, { header, body }: RequestOf<'releasedir'>): Reply {

@@ -15,6 +15,7 @@ import type { Reply } from '../session/session.ts'
 import { withoutPrivileges } from './attribute-operations.ts'
 import { noteRead, O_APPEND, O_DSYNC } from './content-operations.ts'
 import type { FileHandleRow } from './handle-table.ts'
+import { askOfInode } from './inode-caller.ts'
 import type { Stamp } from './kernel-cache.ts'
 import { KernelPages } from './kernel-pages.ts'
 import type { MountContext } from './mount-context.ts'
@@ -228,7 +229,7 @@ export function releaseFile(
 }
 
 /** Who may do what the flags ask for; for reading it brings along where the content is. */
-async function proveAccess(
+function proveAccess(
   context: MountContext,
   header: RequestHeader,
   path: string,
@@ -237,22 +238,22 @@ async function proveAccess(
   const mode = flags & O_ACCESS_MODE
   const byMode = mode === O_RDONLY ? READ : mode === O_RDWR ? READ | WRITE : WRITE
   const wanted = flags & FOR_EXECUTION ? EXECUTE : byMode | (flags & O_TRUNC ? WRITE : 0)
-  try {
+  const asCaller = async () => {
     const map = wanted === READ ? await FileMap.open(context.provenBy(header), path, 0, {}) : undefined
     const { status } = map ?? (await context.as(header).call(access, { path, wanted }))
     return { status, map }
-  } catch (error) {
-    const { rpc, identity } = context.parts
-    if (!isFsError(error, 'ACCESS_DENIED') || context.as(header) === rpc) throw error
-    // Only the mount reaches a file that has lost its name. The kernel has checked the way there, and any
-    // ACL.
-    const { status } = await rpc.call(access, { path, wanted: 0 })
+  }
+  const { rpc, identity } = context.parts
+  if (context.as(header) === rpc) return asCaller()
+  const look = () => rpc.call(access, { path, wanted: 0 })
+  return askOfInode(asCaller, look, (status, denial) => {
+    // The kernel has checked the way there, and any ACL.
     const caller = { ...identity.speakerOf(header), superuser: false }
     const may =
       status.flags & FLAG.accessAcl || grants(caller, status.mode, status.owner, status.group, wanted)
-    if (status.nlink > 0 || !may) throw error
+    if (!may) throw denial
     return { status, map: undefined }
-  }
+  })
 }
 
 /** `isNew`: it was made here just now, under a directory lease. */
@@ -340,8 +341,9 @@ async function letGo(context: MountContext, row: FileHandleRow): Promise<void> {
   }
 }
 
-function gone(context: MountContext, { file, isShared }: FileHandleRow): void {
-  const { nodes, locks } = context.parts
+function gone(context: MountContext, { file, isShared, isWritable }: FileHandleRow): void {
+  const { nodes, locks, cache } = context.parts
+  if (isWritable) cache.changedHere()
   context.writeMemory.note(file)
   if (isShared !== undefined) locks.session.opens.close(file.inodeId)
   if (file.handles > 0 || nodes.openFile(file.inodeId) !== file) return

@@ -26,12 +26,14 @@ async function start({
 } = {}) {
   const written: number[] = []
   const inPool: { code: number; done: () => void }[] = []
+  const kernel = { hasInodes: true }
   const acknowledged: number[] = []
   let push: (payload: Reader) => void = () => undefined
   const codeOf = (message: Buffer): number => message.readInt32LE(4)
   const device = {
     write: ([message]: readonly Buffer[]): Written => {
       const code = codeOf(message as Buffer)
+      if (code === NOTIFY.invalidateInode && !kernel.hasInodes) return 'unwanted'
       written.push(code)
       return code === NOTIFY.incrementEpoch ? epoch : 'taken'
     },
@@ -61,7 +63,7 @@ async function start({
     invalidations.encode(writer, { number, items })
     push(new Reader(Buffer.from(writer.copy())))
   }
-  return { written, inPool, acknowledged, cache, nodes, invalidator, tell }
+  return { kernel, written, inPool, acknowledged, cache, nodes, invalidator, tell }
 }
 
 t.test('what the kernel does not know is acknowledged at once', async t => {
@@ -167,4 +169,19 @@ t.test('an answer about a directory does not overtake the forgetting of a name i
   invalidator.catchUp(5)
   t.same(written, [NOTIFY.incrementEpoch])
   inPool[0]?.done()
+})
+
+t.test('attributes that are still on their way into the kernel are ended when they have arrived', async t => {
+  const { kernel, written, acknowledged, nodes, tell } = await start({ cacheMs: 600_000 })
+  kernel.hasInodes = false
+  for (const inodeId of [7, 8]) {
+    nodes.remember(inodeId, 0)
+    tell(inodeId, { inodeId, parentId: 5, name: '', what: INVALID.attributes })
+  }
+  nodes.forget(8, 1)
+  while (acknowledged.length < 1) await sleep(1)
+  t.same(acknowledged, [8], 'that one was on its way out')
+  kernel.hasInodes = true
+  while (acknowledged.length < 2) await sleep(1)
+  t.same(written, [NOTIFY.invalidateInode])
 })

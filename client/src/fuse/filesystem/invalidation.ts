@@ -60,10 +60,11 @@ export class Invalidator {
 
   /** From now on the namenode waits for our acknowledgements. */
   async start(): Promise<void> {
-    const { rpc } = this.#parts
+    const { rpc, cache } = this.#parts
     rpc.listen(PUSH.invalidate, payload => this.#pushed(payload))
     await rpc.prepareEach(async connection => {
       await connection.call(declareCaching, { caching: true })
+      cache.connected()
     })
   }
 
@@ -103,19 +104,18 @@ export class Invalidator {
         named.add(item.inodeId)
       }
       this.#parts.cache.changed(item)
-      const wait = this.#apply(item)
-      if (wait !== undefined) waits.push(wait)
+      for (const wait of this.#apply(item)) if (wait !== undefined) waits.push(wait)
     }
     if (waits.length === 0) this.#acknowledge(number)
     else void Promise.all(waits).then(() => this.#acknowledge(number))
   }
 
   /** At once, or later where the kernel must be waited for. */
-  #apply({ inodeId, parentId, name, what }: Invalidation): Promise<void> | undefined {
-    this.#forgetAttributes(inodeId)
-    if ((what & INVALID.entry) === 0) return what & INVALID.content ? this.#dropPages(inodeId) : undefined
-    this.#forgetAttributes(parentId)
-    return this.#forgetName(parentId, name)
+  #apply({ inodeId, parentId, name, what }: Invalidation): (Promise<void> | undefined)[] {
+    const waits = [this.#forgetAttributes(inodeId)]
+    if (what & INVALID.entry) waits.push(this.#forgetAttributes(parentId), this.#forgetName(parentId, name))
+    else if (what & INVALID.content) waits.push(this.#dropPages(inodeId))
+    return waits
   }
 
   /** Pages of a file that is not open are looked at by its next open. */
@@ -124,17 +124,33 @@ export class Invalidator {
     return pages?.hasReaders ? pages.drop() : undefined
   }
 
-  #forgetAttributes(inodeId: number): void {
-    const { nodes, device } = this.#parts
+  #forgetAttributes(inodeId: number): Promise<void> | undefined {
+    const { nodes } = this.#parts
     const nodeId = nodes.nodeIdOf(inodeId)
     const node = nodes.find(inodeId)
-    if (node === undefined && nodeId !== ROOT_NODE) return
+    if (node === undefined && nodeId !== ROOT_NODE) return undefined
     if (node !== undefined) {
       node.told = NO_VERSION
       node.forgetFlags()
     }
     this.inodes += 1
-    device.write([encodeInvalidateInode(nodeId, -1, 0)])
+    return this.#endAttributes(inodeId) ? undefined : this.#endOnArrival(inodeId)
+  }
+
+  /**
+   * False if the kernel lacks an inode that it was answered with. Either its word that it forgot the inode is
+   * on the way, or the thread that asked has not run yet, and is going to take the old attributes over.
+   */
+  #endAttributes(inodeId: number): boolean {
+    const { nodes, device } = this.#parts
+    const written = device.write([encodeInvalidateInode(nodes.nodeIdOf(inodeId), -1, 0)])
+    return written !== 'unwanted' || !nodes.find(inodeId)?.isLookedUp
+  }
+
+  async #endOnArrival(inodeId: number): Promise<void> {
+    const untilMs = performance.now() + this.#parts.cache.cacheMs
+    do await sleep(1)
+    while (!this.#endAttributes(inodeId) && performance.now() < untilMs)
   }
 
   #forgetName(parentId: number, name: string): Promise<void> | undefined {

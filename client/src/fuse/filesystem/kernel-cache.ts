@@ -4,7 +4,7 @@
  * It remembers the names that the kernel was told lately, so that it need not be told of changes to others.
  * Pure: it looks at the clock and nothing else.
  */
-import { INVALID, type Invalidation } from '@hopbine/common/protocol/cache-interest.ts'
+import { CACHE_DRIFT_MS, INVALID, type Invalidation } from '@hopbine/common/protocol/cache-interest.ts'
 import { hashOfPlace } from './hashes.ts'
 import { ToldNames } from './told-names.ts'
 
@@ -23,6 +23,8 @@ export interface Stamp {
   readonly sentMs: number
   /** Changes that had been told by then. */
   readonly seen: number
+  /** Those that this mount had made by then. */
+  readonly made: number
 }
 
 /**
@@ -34,6 +36,8 @@ export class KernelCache {
   readonly cacheMs: number
   readonly #now: () => number
   #seen = 0
+  #made = 0
+  #connectedMs = Number.NEGATIVE_INFINITY
   readonly #changes: (Invalidation | undefined)[] = new Array(CHANGES_MAX)
   /** A name that counts as told though it was not only costs a word to the kernel. */
   readonly #told = new ToldNames()
@@ -48,7 +52,7 @@ export class KernelCache {
 
   /** To be taken before the namenode is asked. */
   stamp(): Stamp {
-    return { sentMs: this.#now(), seen: this.#seen }
+    return { sentMs: this.#now(), seen: this.#seen, made: this.#made }
   }
 
   /** How long attributes that were asked for at `stamp` may be used, in milliseconds. */
@@ -98,6 +102,26 @@ export class KernelCache {
   /** Whether they did so lately, so that the kernel may still use its old name. */
   wasMoved(inodeId: number): boolean {
     return this.toldUntilMs(inodeId, OLD_NAME) > 0
+  }
+
+  /** A connection begins, perhaps to a leader that does not know what the kernel was told. */
+  connected(): void {
+    this.#connectedMs = this.#now()
+  }
+
+  /** Whether a name that the kernel was using at `stamp` may have changed since without a word to us. */
+  mayHaveMissed({ sentMs }: Stamp): boolean {
+    if (this.cacheMs === 0 || this.#now() - sentMs > CACHE_DRIFT_MS) return true
+    return sentMs < this.#connectedMs + this.cacheMs + LATE_MS
+  }
+
+  /** This mount changed something, of which the namenode does not tell it. */
+  changedHere(): void {
+    this.#made += 1
+  }
+
+  hasChangedHere(since: Stamp): boolean {
+    return this.#made !== since.made
   }
 
   /** Others changed something. */

@@ -87,10 +87,14 @@ const NAMING: ReadonlySet<RequestName> = new Set<RequestName>([
   'create',
 ])
 
+/** Operations that change attributes. What is written counts at its close. */
+const SETTING: ReadonlySet<RequestName> = new Set<RequestName>(['setattr', 'setxattr', 'removexattr'])
+
 interface Service {
   readonly operate: Operation<RequestName>
   readonly needsKeptLocks: boolean
   readonly isNaming: boolean
+  readonly isChanging: boolean
 }
 
 /** By opcode: a key of text would be looked up at every request. */
@@ -98,12 +102,19 @@ const SERVICES: readonly (Service | undefined)[] = Array.from({ length: 64 }, (_
   const name = (Object.keys(OPCODE) as RequestName[]).find(each => OPCODE[each] === opcode)
   const operate = name === undefined ? undefined : (OPERATIONS[name] as Operation<RequestName> | undefined)
   if (name === undefined || operate === undefined) return undefined
-  return { operate, needsKeptLocks: WITH_KEPT_LOCKS.has(name), isNaming: NAMING.has(name) }
+  const isNaming = NAMING.has(name)
+  return {
+    operate,
+    needsKeptLocks: WITH_KEPT_LOCKS.has(name),
+    isNaming,
+    isChanging: isNaming || SETTING.has(name),
+  }
 })
 
 export class MountService implements FuseService {
   readonly #context: MountContext
   readonly #invalidator: Invalidator
+  readonly #changed = (): void => this.#context.parts.cache.changedHere()
 
   constructor(context: MountContext, invalidator: Invalidator) {
     this.#invalidator = invalidator
@@ -138,6 +149,7 @@ export class MountService implements FuseService {
   #serveNow(request: Request): Reply | Promise<Reply> | undefined {
     const service = SERVICES[request.header.opcode]
     const reply = service?.operate(this.#context, request)
+    if (service?.isChanging) this.#noteChange(reply)
     if (!(reply instanceof Promise)) return reply
     reply.catch((error: unknown) => {
       if (isFsError(error, 'STALE')) this.#context.secondTries.begin(request.header.pid)
@@ -156,11 +168,20 @@ export class MountService implements FuseService {
     return this.#context.copies.running.delete(unique) || this.#context.parts.locks.interrupt(unique)
   }
 
+  #noteChange(reply: Reply | Promise<Reply> | undefined): void {
+    if (reply instanceof Promise) reply.then(this.#changed, this.#changed)
+    else this.#changed()
+  }
+
   /** The kernel holds locks of the directories until it is answered. */
   #noteNaming({ name, header, body }: Request, reply: Promise<Reply>): void {
     const { cache, nodes } = this.#context.parts
     const ends = [cache.beginNaming(nodes.inodeOf(header.nodeId))]
-    if (name === 'rename' || name === 'rename2') ends.push(cache.beginNaming(nodes.inodeOf(body.newParent)))
+    if (name === 'rename' || name === 'rename2') {
+      ends.push(cache.beginNaming(nodes.inodeOf(body.newParent)))
+      // The new name inherits the old one's lifetime, and others may change it before the answer is here.
+      cache.tell(nodes.inodeOf(body.newParent), body.newName)
+    }
     const end = (): void => {
       for (const endOne of ends) endOne()
     }

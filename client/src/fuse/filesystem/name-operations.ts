@@ -25,9 +25,10 @@ import type { RequestHeader, RequestOf } from '../protocol/request.ts'
 import { errnoNumber, PosixError } from '../session/errno.ts'
 import type { Reply } from '../session/session.ts'
 import { deviceText, isDevice, kindOfType, TYPE, TYPE_MASK } from './attributes.ts'
+import { askOfInode } from './inode-caller.ts'
 import type { Stamp } from './kernel-cache.ts'
 import type { MountContext } from './mount-context.ts'
-import { aliasEntry, isRenaming, mayHaveOldName } from './rename-guard.ts'
+import { aliasEntry, mayHaveOldName, needsAlias } from './rename-guard.ts'
 import { after, ask, done, entryReply, reply } from './reply.ts'
 
 type Answer = Reply | Promise<Reply>
@@ -50,7 +51,9 @@ export function lookup(context: MountContext, { header, body }: RequestOf<'looku
   if (known !== undefined) return newEntry(context, header, known, stamp)
   const finding = context.secondTries.find(header.pid, () => caller.call(stat, request))
   return finding.then(async found => {
-    const isAliased = mayHaveOldName(context, header.nodeId, found.status) && (await isRenaming(header.pid))
+    const isAliased =
+      mayHaveOldName(context, header.nodeId, found.status, stamp) &&
+      (await needsAlias(header.pid, found.status))
     if (isAliased) return entryReply(context, header, aliasEntry(context, found.status))
     return newEntry(context, header, found, stamp)
   }, missed)
@@ -105,8 +108,18 @@ export function makeLink(context: MountContext, { header, body }: RequestOf<'sym
 export function hardLink(context: MountContext, { header, body }: RequestOf<'link'>): Answer {
   const stamp = context.parts.cache.stamp()
   const request = { from: context.path(body.oldNodeId), to: context.child(header.nodeId, body.name) }
-  return after(ask(context.as(header), link, request), linked => {
-    const file = context.parts.nodes.openFile(linked.status.id)
+  const { rpc, nodes } = context.parts
+  const caller = context.as(header)
+  const isReachable = caller === rpc || nodes.openFile(nodes.inodeOf(body.oldNodeId))?.isOrphan
+  const linking = isReachable
+    ? ask(caller, link, request)
+    : askOfInode(
+        async () => ask(caller, link, request),
+        () => rpc.call(stat, { path: request.from, followLast: false }),
+        () => Promise.reject(new PosixError('ENOENT', 'the file was removed elsewhere')),
+      )
+  return after(linking, linked => {
+    const file = nodes.openFile(linked.status.id)
     if (file !== undefined) file.isOrphan = false
     return newEntry(context, header, linked, stamp)
   })

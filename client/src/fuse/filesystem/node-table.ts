@@ -23,6 +23,11 @@ export class Node {
     return this.#rows.id[this.#row] as number
   }
 
+  /** Whether the kernel was answered with it, and has not said that it forgot it. */
+  get isLookedUp(): boolean {
+    return (this.#rows.lookups[this.#row] as number) > 0
+  }
+
   /** Version of the content as the kernel was told last, or NO_VERSION. */
   get told(): number {
     return this.#rows.told[this.#row] as number

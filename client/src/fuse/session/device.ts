@@ -41,6 +41,7 @@ export class Device {
   #source: MessageSource | undefined
   readonly #inPool = new Set<Promise<Written>>()
   #isDrained = false
+  #isClosed = false
 
   private constructor(fd: number, kind: ReaderKind) {
     this.fd = fd
@@ -80,6 +81,8 @@ export class Device {
 
   /** Never waits: the kernel copies the message or refuses it. */
   write(parts: readonly Buffer[]): Written {
+    // The descriptor's number may be another file's by now.
+    if (this.#isClosed) return 'unwanted'
     try {
       if (parts.length === 1) writeSync(this.fd, parts[0] as Buffer)
       else writevSync(this.fd, [...parts])
@@ -112,6 +115,7 @@ export class Device {
   }
 
   close(): void {
+    this.#isClosed = true
     if (this.#source === undefined) closeSync(this.fd)
     else this.#source.stop()
   }
