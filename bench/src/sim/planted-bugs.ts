@@ -370,6 +370,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     file: `${CORE}/replication.ts`,
     text: 'commit: Math.min(matched, committed)',
     instead: 'commit: committed',
+    also: [{ file: `${CORE}/follower.ts`, text: 'isPrefix ? log.lastIndex', instead: '!promised ? commit' }],
   },
   {
     name: 'snapshot-keeps-configuration',

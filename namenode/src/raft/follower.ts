@@ -35,12 +35,16 @@ export function acceptAppend(state: MemberState, message: Append): void {
 
 /**
  * The leader only tells what it knows to be stored here; if this member lost some of that, it says so until
- * the leader has brought it again.
+ * the leader has brought it again. A last write that rotted passes for a torn one, so the member may not know
+ * of its loss, and hold older entries in that place (Alagappan et al., FAST 2018).
  */
 export function acceptHeartbeat(state: MemberState, { from, commit, round }: Heartbeat): void {
   const { log, promised } = state
-  log.commitTo(promised === undefined ? commit : Math.min(commit, state.verified))
-  if (promised !== undefined) {
+  state.credited = Math.max(state.credited, commit)
+  // A log that ends with an entry of this leader is a beginning of the leader's own (paper 5.3).
+  const isPrefix = promised === undefined && log.lastTerm === state.term
+  log.commitTo(Math.min(commit, isPrefix ? log.lastIndex : state.verified))
+  if (promised !== undefined || commit > log.lastIndex) {
     const { lastIndex: hintIndex, lastTerm: hintTerm } = log
     state.send({ ...answerTo(from, 0), accepted: false, hintIndex, hintTerm, hasLost: true })
   }
@@ -85,8 +89,9 @@ function answerTo(to: MemberId, index: number): Unsigned<AppendResponse> {
 
 /** The hint passes over every entry of a later term than the leader's at that place: they cannot match. */
 function refuse(state: MemberState, { from, prevIndex, prevTerm }: Append): void {
-  const hintIndex = state.log.lastWithin(prevIndex, prevTerm)
+  const wasCredited = prevIndex <= state.credited
+  const hintIndex = wasCredited ? state.log.committed : state.log.lastWithin(prevIndex, prevTerm)
   const hintTerm = state.log.termAt(hintIndex) ?? 0
-  const hasLost = state.promised !== undefined
+  const hasLost = wasCredited || state.promised !== undefined
   state.send({ ...answerTo(from, prevIndex), accepted: false, hintIndex, hintTerm, hasLost })
 }

@@ -54,6 +54,8 @@ export class MemberState {
   #promised: LogEnd | undefined
   /** The last entry that a leader of this term knows to be the same here. */
   verified = 0
+  /** The last entry that the heartbeats of this term take to be stored here. */
+  credited = 0
   /** The leader of this term as far as known. */
   leader: MemberId = NOBODY
   /** Milliseconds on the driver's clock at its last call that named them. */
@@ -113,6 +115,7 @@ export class MemberState {
     this.#term = term
     this.#vote = NOBODY
     this.verified = 0
+    this.credited = 0
   }
 
   voteFor(candidate: MemberId): void {

@@ -284,3 +284,20 @@ t.test('a leader that hears nobody steps down one election time later, and names
   t.equal(leader.tick(1).core.role, 'follower')
   t.match(leader.take('timeout-now'), [{ to: 3 }])
 })
+
+for (const terms of [[1], [1, 2], [1, 1], [1, 1, 1], [1, 1, 1, 1, 1]]) {
+  t.test(`a follower that acknowledged 1,2,2 and wakes up with ${terms} gets it again`, async t => {
+    const group = new TestGroup([1, 2, 3], { terms: [1] })
+    const leader = group.elect(1)
+    leader.core.propose(bytes(1))
+    group.tick(2)
+    const member = new TestMember({ id: 2, terms, hardState: { term: 2, vote: 1, commit: 1 } })
+    group.members.set(2, member)
+    group.tick(3)
+    const { committed } = member.core
+    t.same(member.terms.slice(0, committed), leader.terms.slice(0, committed))
+    leader.core.propose(bytes(1))
+    group.tick(3)
+    t.same([member.terms, member.core.committed], [[1, 2, 2, 2], 4])
+  })
+}
