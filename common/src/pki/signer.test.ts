@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs'
 import t from 'tap'
 import { TestAuthority } from '../testing/test-authority.ts'
 import { makeKey } from './authority.ts'
+import { RENEWALS_MAX } from './signer.ts'
 
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const authority = await TestAuthority.make()
@@ -28,4 +29,12 @@ t.test('a note that a crash tore does not spoil the book', async t => {
 
 t.test('a datanode cannot pass for a server of the name that it asks for', async t => {
   t.same(new X509Certificate(await signer.sign(requestOf('sly'))).keyUsage, [CLIENT_AUTH])
+})
+
+t.test('a node cannot fill the book by renewing', async t => {
+  const request = requestOf('greedy')
+  const { serialNumber } = new X509Certificate(await signer.sign(request))
+  await Promise.allSettled(Array.from({ length: RENEWALS_MAX }, () => signer.renew(serialNumber, request)))
+  await t.rejects(signer.renew(serialNumber, request), { code: 'NOT_PERMITTED' })
+  t.equal(signer.issued().filter(({ id }) => id === 'greedy').length, RENEWALS_MAX)
 })

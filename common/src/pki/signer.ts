@@ -40,6 +40,8 @@ export interface Issued {
 
 /** How long a node's certificate is good: it is renewed after two thirds of it, in milliseconds. */
 export const NODE_CERTIFICATE_MS = 30 * 24 * 3600 * 1000
+/** A node with so many certificates from the last thirtieth of that time, a day, cannot renew. */
+export const RENEWALS_MAX = 16
 /** Names and addresses that a node may give itself. */
 const HOSTS_MAX = 32
 const HOST = /^(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_-]{0,62})(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,62})*$/
@@ -78,7 +80,13 @@ export class Signer {
   }
 
   /** The certificate and those above it up to the root, as PEM. Throws INVALID_ARGUMENT. */
-  async sign({ role, id, publicKey, hosts }: NodeRequest): Promise<string> {
+  async sign(request: NodeRequest): Promise<string> {
+    const { chain, note } = await this.#make(request)
+    this.enter(note)
+    return chain
+  }
+
+  async #make({ role, id, publicKey, hosts }: NodeRequest): Promise<{ chain: string; note: Issued }> {
     requireNames(role, id, hosts)
     const name: PeerName = { cluster: this.cluster, role, id }
     const chain = await this.certify({
@@ -91,16 +99,23 @@ export class Signer {
       validity: validFor(this.#validMs),
     })
     const { serialNumber, validToDate } = new X509Certificate(chain)
-    this.enter({ serialNumber, role, id, notAfterMs: validToDate.getTime() })
-    return chain
+    return { chain, note: { serialNumber, role, id, notAfterMs: validToDate.getTime() } }
   }
 
   /**
    * Like `sign`, for the holder of a certificate; UNAUTHENTICATED if that one is revoked. The book is read
    * after the new one is in it, so that either this sees a revocation or the revocation sees the new one.
+   * NOT_PERMITTED beyond `RENEWALS_MAX`.
    */
   async renew(serialNumber: string, request: NodeRequest): Promise<string> {
-    const chain = await this.sign(request)
+    const { chain, note } = await this.#make(request)
+    const sinceMs = note.notAfterMs - this.#validMs / 30
+    const recent = this.issued().filter(({ id, notAfterMs }) => id === note.id && notAfterMs > sinceMs)
+    if (recent.length >= RENEWALS_MAX) {
+      const advice = 'check that it can save them; it may renew again within a day'
+      throw new FsError('NOT_PERMITTED', `${note.id} got ${recent.length} certificates lately: ${advice}`)
+    }
+    this.enter(note)
     if (this.issued().find(each => each.serialNumber === serialNumber)?.revokedMs === undefined) return chain
     throw new FsError('UNAUTHENTICATED', `the certificate of ${request.id} was revoked`, {
       reason: 'revoked',
