@@ -42,6 +42,8 @@ export class Door implements RpcService {
   #gate: ReadGate | undefined
   /** Connections of other members. */
   readonly #members = new WeakSet<ServerConnection>()
+  /** Connections that have asked for more than a sign of life. */
+  readonly #callers = new WeakSet<ServerConnection>()
   /** When each other member was heard last, on the monotonic clock. */
   readonly #heardMs = new Map<MemberId, number>()
 
@@ -92,9 +94,9 @@ export class Door implements RpcService {
     return parts
   }
 
-  /** Whether another member speaks there; a client's connection is of use only at the leader. */
-  isMembers(connection: ServerConnection): boolean {
-    return this.#members.has(connection)
+  /** A client's connection is of use only at the leader. One that has asked nothing may be a member's. */
+  isClients(connection: ServerConnection): boolean {
+    return this.#callers.has(connection) && !this.#members.has(connection)
   }
 
   /** Whether a namenode's certificate belongs to no present member, but did to one that was removed. */
@@ -157,6 +159,7 @@ export class Door implements RpcService {
 
   dispatch(connection: ServerConnection, header: RequestHeader, payload: Reader): void {
     if (!this.#people.admits(connection)) return
+    this.#callers.add(connection)
     this.#requireShard(header.shard)
     if (header.method === groupStatus.id) return this.#groupStatus(connection, header)
     if (header.method === namenodeAddresses.id) return this.#addresses(connection, header)

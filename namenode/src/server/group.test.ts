@@ -7,6 +7,9 @@ import { join } from 'node:path'
 import { fsck, status } from '@hopbine/common/protocol/cluster.ts'
 import * as rpc from '@hopbine/common/protocol/metadata.ts'
 import { groupStatus, transferLeadership } from '@hopbine/common/protocol/raft.ts'
+import { ping } from '@hopbine/common/protocol/session.ts'
+import { PROTOCOL_VERSION } from '@hopbine/common/protocol/version.ts'
+import { Connection } from '@hopbine/common/rpc/connection.ts'
 import t from 'tap'
 import { ServedGroup } from './testing/served-group.ts'
 
@@ -54,6 +57,19 @@ t.test('leadership goes where it is sent, and every session follows', async t =>
   t.equal((await client.call(rpc.list_, { path: '/t', after: '', max: 10 })).entries.length, 4)
   await t.rejects(group.client().call(transferLeadership, { to: 9 }), { code: 'INVALID_ARGUMENT' })
   t.same((await client.call(fsck, { repair: false })).problems, [])
+})
+
+t.test('a leader that steps down keeps a lane that has only said hello', async t => {
+  const group = await ServedGroup.start(t)
+  const leader = await group.leader()
+  const { connection } = await Connection.open(
+    { path: group.socketPath(leader) },
+    { version: PROTOCOL_VERSION, versionOldest: 1, clientId: 'f'.repeat(32) },
+    { onClose: () => undefined, onPush: () => undefined },
+  )
+  t.teardown(() => connection.close())
+  await group.client().call(transferLeadership, { to: (leader % 3) + 1 })
+  await t.resolves(connection.call(ping, {}))
 })
 
 t.test('members stop and start in turn under load, and every write is there once', async t => {

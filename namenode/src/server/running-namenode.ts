@@ -109,7 +109,7 @@ export class RunningNamenode {
     if (parts === undefined) return
     endLeadership(parts)
     this.#foundation.logger.info({ term: this.#foundation.replica.term }, 'leads-no-more')
-    this.#server.refuse(this.door.notLeader(), connection => this.door.isMembers(connection))
+    this.#server.refuse(this.door.notLeader(), connection => !this.door.isClients(connection))
   }
 
   async stop(): Promise<void> {
