@@ -216,6 +216,7 @@ export class RpcClient implements RpcCaller {
         connection = this.#connection?.isOpen ? this.#connection : await this.#connect()
         const told = options.speaker === undefined ? 0 : this.#handles?.of(options.speaker)
         const principal = typeof told === 'object' ? await told : told
+        if (options.signal?.aborted) throw aborted(options.signal)
         if (principal === undefined || !connection.isOpen) throw new FsError('UNAVAILABLE')
         if (sequence > 0 && sentAtMs > 0 && Date.now() - sentAtMs > RESEND_MS)
           throw outcomeUnknown(method.name)
