@@ -37,6 +37,10 @@ export class LockCaller {
 
   /** From now on each new connection hears first what is held. */
   async start(): Promise<void> {
+    // An opening that is sent again must say what is true by then, or it ends the incarnation begun since.
+    this.#rpc.beforeEach((methodId, request) => {
+      if (methodId === openLocks.id) Object.assign(request as Claims, this.#standing())
+    })
     await this.#rpc.prepareEach(async connection => {
       if (this.#incarnation !== 0) await this.#open(request => connection.call(openLocks, request))
     })
@@ -58,7 +62,7 @@ export class LockCaller {
     request: Omit<Req, 'incarnation'>,
     options?: RequestOptions,
   ): Promise<Res> {
-    for (let tries = 1; ; tries++) {
+    for (let tries = 1; ; ) {
       if (this.#incarnation === 0) await this.#openAgain()
       const incarnation = this.#incarnation
       const sent = moment()
@@ -67,8 +71,11 @@ export class LockCaller {
         this.#hear(sent)
         return answer
       } catch (error) {
-        if (!isFsError(error, 'SESSION_EXPIRED') || tries === TRIES_MAX) throw error
-        if (this.#incarnation === incarnation) await this.#openAgain()
+        if (!isFsError(error, 'SESSION_EXPIRED')) throw error
+        // A new connection has opened them already. A wait may see any number of leaders.
+        if (this.#incarnation !== incarnation) continue
+        if (tries++ === TRIES_MAX) throw error
+        await this.#openAgain()
       }
     }
   }
@@ -82,10 +89,15 @@ export class LockCaller {
 
   async #open(ask: Ask): Promise<void> {
     const sent = moment()
-    const answer = await ask({ incarnation: this.#incarnation, ...this.#events.claims() })
+    const answer = await ask(this.#standing())
     this.#incarnation = answer.incarnation
-    if (answer.lost.length > 0) this.#events.lost(answer.lost)
-    this.#hear(sent)
+    if (answer.lost.length === 0) return this.#hear(sent)
+    this.#events.lost(answer.lost)
+    await this.#open(ask)
+  }
+
+  #standing(): RequestOf<typeof openLocks> {
+    return { incarnation: this.#incarnation, ...this.#events.claims() }
   }
 
   /** Answers may overtake each other. */

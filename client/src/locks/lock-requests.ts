@@ -2,6 +2,7 @@
  * Requests for locks at the namenode that may be given up, and what is owed to it after an answer that nobody
  * waited for: then it hears what the owner holds here, which is what counts.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { FsError, isFsError } from '@hopbine/common/base/errors.ts'
 import type { HeldLock, LockKind, LockPlace } from '@hopbine/common/locks/lock-queue.ts'
 import type { LockTable } from '@hopbine/common/locks/lock-table.ts'
@@ -32,6 +33,7 @@ export class LockRequests {
   readonly #owed = new Map<string, Owed>()
   /** Requests under way, by owner and place: their answers may not be in the table yet. */
   readonly #underWay = new Map<string, number>()
+  #paying: Promise<void> | undefined
   #number = 1
 
   constructor(caller: Pick<LockCaller, 'call'>, table: LockTable) {
@@ -49,7 +51,7 @@ export class LockRequests {
       } catch (error) {
         // The budget of one call is for a namenode that is away, not for the time that it let us wait.
         const isLong = how.wait && performance.now() - startedMs > LONG_WAIT_MS
-        const isAway = isFsError(error) && error.retry === 'same-node'
+        const isAway = isFsError(error) && error.retry !== 'never'
         if (!isLong || !isAway || ask.signal.aborted) throw error
       }
     }
@@ -65,15 +67,33 @@ export class LockRequests {
     }
   }
 
-  /** Pays what is owed. Throws, and still owes it, when the namenode is away. */
+  /**
+   * Pays what is owed. Throws, and still owes it, when the namenode is away. Callers share one payment: a
+   * second list that is still being tried could arrive after the next lock, and take that away.
+   */
   async makeGood(): Promise<void> {
+    if (this.#owed.size === 0) return
+    this.#paying ??= this.#pay().finally(() => {
+      this.#paying = undefined
+    })
+    await this.#paying
+  }
+
+  async #pay(): Promise<void> {
     for (const [key, owed] of this.#owed) {
       if (this.#underWay.has(key)) continue
       const { place, owner, cancel } = owed
-      const locks = this.#table.piecesOf(place, owner).map(lock => pieceOf(place.kind, lock))
-      const request = { inodeId: place.inodeId, kind: place.kind, owner, locks, cancel }
-      await this.#caller.call(rpc.restoreLocks, request)
-      if (this.#owed.get(key) === owed) this.#owed.delete(key)
+      const held = this.#table.piecesOf(place, owner)
+      const locks = held.map(lock => pieceOf(place.kind, lock))
+      try {
+        await this.#caller.call(rpc.restoreLocks, { ...place, owner, locks, cancel })
+      } catch (error) {
+        // The file is out of reach: the namenode takes the list when it has become empty.
+        if (isFsError(error, 'STALE')) continue
+        throw error
+      }
+      const isCurrent = isDeepStrictEqual(held, this.#table.piecesOf(place, owner))
+      if (isCurrent && this.#owed.get(key) === owed) this.#owed.delete(key)
     }
   }
 

@@ -42,6 +42,8 @@ export interface LockedFiles {
 const IDLE_MS = 30_000
 /** How long an unlock waits for a namenode that is away, in milliseconds; then it is made good later. */
 const UNLOCK_MS = 2_000
+/** Between two looks whether the connection is still there, in milliseconds. */
+const RECONNECT_MS = 500
 
 export class SessionLocks {
   readonly opens: OpenDeclarations
@@ -54,6 +56,7 @@ export class SessionLocks {
   /** Inode of each handle that something was locked through. */
   readonly #handles = new Map<number, number>()
   #timer: NodeJS.Timeout | undefined
+  #reconnectTimer: NodeJS.Timeout | undefined
   #recalls = 0
 
   constructor(rpcClient: RpcClient, files: LockedFiles) {
@@ -71,11 +74,13 @@ export class SessionLocks {
     this.#rpc.listen(PUSH.recallLocks, payload => this.#recalled(rpc.lockRecall.decode(payload)))
     await this.#caller.start()
     this.#timer = setInterval(() => void this.#renew(), rpc.LOCK_RENEW_MS).unref()
+    this.#reconnectTimer = setInterval(() => void this.#reconnect(), RECONNECT_MS).unref()
   }
 
   /** Gives everything up. A namenode that does not hear it waits for the end of the term. */
   async end(): Promise<void> {
     clearInterval(this.#timer)
+    clearInterval(this.#reconnectTimer)
     if (!this.#caller.isOpen) return
     try {
       await this.#rpc.call(rpc.closeLocks, {}, { retryMs: 0 })
@@ -287,8 +292,20 @@ export class SessionLocks {
     const { inodeId } = state
     await this.#files.settle(inodeId)
     const locks = this.#table.locksOf(inodeId).map(({ kind, lock }) => pieceOf(kind, lock))
+    // Others may hold locks before the answer comes. A namenode that never hears this says `delegated` again.
+    state.delegation = 0
     await this.#caller.call(rpc.returnLocks, { inodeId, delegation, locks })
     if (state.delegation === delegation) state.delegation = 0
+  }
+
+  /** A new leader lets others wait until it has heard from this session, even if that holds nothing. */
+  async #reconnect(): Promise<void> {
+    try {
+      if (this.#caller.isOpen) await this.#rpc.welcome()
+    } catch (error) {
+      // A session that is not let in stops knocking; its next call meets the same error and tells it.
+      if (!isFsError(error) || error.retry === 'never') clearInterval(this.#reconnectTimer)
+    }
   }
 
   async #renew(): Promise<void> {

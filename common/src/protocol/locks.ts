@@ -16,6 +16,11 @@ export const LOCK_TERM_MS = 15_000
 export const LOCK_RENEW_MS = 4_000
 /** Pieces that one session holds, as far as the namenode knows them; one more is `full`. */
 export const LOCKS_MAX = 32_768
+/**
+ * Requests of one session that wait; one more is `full`. Less than half of what a connection may have in
+ * flight, so that its renewals and unlocks are still read.
+ */
+export const WAITS_MAX = 2_000
 /** Inodes delegated to one session, and files that it has open for writing as far as it tells. */
 export const DELEGATIONS_MAX = 8_192
 export const OPENS_MAX = 65_536
@@ -56,7 +61,8 @@ export type LockAnswer = ValueOf<typeof answer>
 
 /**
  * Begins to hold locks, or goes on on another connection. `incarnation` 0: for the first time. What is listed
- * was held so far: pieces, or a delegation with its number. `lost` names the inodes of which it is no longer.
+ * was held so far: pieces, or a delegation with its number. `lost` names the inodes of which it is no longer;
+ * a session that was over begins anew only when it asks again without them.
  */
 export const openLocks = method(
   90,

@@ -12,6 +12,7 @@ import type { Person } from '@hopbine/common/protocol/session.ts'
 import { READ, WRITE } from '@hopbine/common/rules/permission.ts'
 import { Tenant } from '../namespace/tenant.ts'
 import type { Tx } from '../store/tx.ts'
+import type { Opening } from './locks/lock-messages.ts'
 
 /** The request of a session method without the inodes of others; throws STALE where it is about one alone. */
 export function narrowRequest(state: Tx, person: Person, methodId: number, request: unknown): unknown {
@@ -24,7 +25,9 @@ export function narrowRequest(state: Tx, person: Person, methodId: number, reque
     case lock.id:
     case testLock.id:
     case restoreLocks.id: {
-      const { inodeId } = request as RequestOf<typeof testLock>
+      const { inodeId, locks } = request as { inodeId: number; locks?: unknown[] }
+      // Giving everything up needs no right.
+      if (locks?.length === 0) return request
       if (!mayOpen(inodeId)) throw new FsError('STALE', `inode ${inodeId} is gone`)
       return request
     }
@@ -33,8 +36,9 @@ export function narrowRequest(state: Tx, person: Person, methodId: number, reque
       return {
         ...asked,
         inodes: asked.inodes.filter(({ inodeId }) => mayOpen(inodeId)),
+        unreachable: asked.inodes.map(({ inodeId }) => inodeId).filter(inodeId => !mayOpen(inodeId)),
         opened: asked.opened.filter(mayOpen),
-      }
+      } satisfies Opening
     }
     case declareOpens.id:
     case declareOpenInodes.id: {

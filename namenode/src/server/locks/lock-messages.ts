@@ -2,7 +2,8 @@
 import { FsError } from '@hopbine/common/base/errors.ts'
 import { LOCK_END, LOCK_TYPE, type LockType } from '@hopbine/common/locks/lock-pieces.ts'
 import { type HeldLock, LOCK_KIND, type LockKind, type LockPlace } from '@hopbine/common/locks/lock-queue.ts'
-import { LOCKS_MAX, type LockPieceMessage } from '@hopbine/common/protocol/locks.ts'
+import { LOCKS_MAX, type LockPieceMessage, type openLocks } from '@hopbine/common/protocol/locks.ts'
+import type { RequestOf } from '@hopbine/common/protocol/method.ts'
 import { type LockSession, ownerOf } from './lock-session.ts'
 
 /** Longest name of an owner, in characters. */
@@ -28,6 +29,18 @@ export function requirePieces(pieces: readonly LockPieceMessage[], held: number)
     throw new FsError('INVALID_ARGUMENT', `a session holds at most ${PIECES_MAX} locked ranges: unlock some`)
   }
   for (const piece of pieces) requirePiece(piece)
+}
+
+/** `unreachable`: inodes whose claims were taken out, because the caller may not open them any more. */
+export type Opening = RequestOf<typeof openLocks> & { readonly unreachable?: readonly number[] }
+
+/** Throws INVALID_ARGUMENT for what no session can have held. */
+export function requireClaims(inodes: Opening['inodes']): void {
+  const pieces = inodes.flatMap(({ locks }) => locks)
+  requirePieces(pieces, 0)
+  if (new Set(inodes.map(({ inodeId }) => inodeId)).size < inodes.length) {
+    throw new FsError('INVALID_ARGUMENT', 'an inode is claimed twice')
+  }
 }
 
 /** A session's pieces of one inode, by kind. */

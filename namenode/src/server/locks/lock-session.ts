@@ -21,8 +21,8 @@ export class LockSession {
   /** Files that it has open for reading and writing. */
   readonly opened = new Set<number>()
   readonly requests = new Map<number, OpenRequest>()
-  /** The claims that began it and those that failed, for a session that did not get the answer. */
-  reclaim: { readonly request: unknown; readonly lost: number[] } | undefined
+  /** The incarnation before and the claims that failed, for a session that did not get the answer. */
+  reclaim: { readonly from: number; readonly lost: number[] } | undefined
   /** Resolves when the next leader would know of this session; undefined: it does. */
   readonly remembered: Promise<void> | undefined
 

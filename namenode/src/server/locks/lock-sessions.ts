@@ -3,7 +3,7 @@
  */
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
-import { LOCK_TERM_MS } from '@hopbine/common/protocol/locks.ts'
+import { LOCK_TERM_MS, OPENS_MAX } from '@hopbine/common/protocol/locks.ts'
 import type { ServerConnection } from '@hopbine/common/rpc/server-connection.ts'
 import { LockSession } from './lock-session.ts'
 import type { Remembered } from './remembered-sessions.ts'
@@ -70,10 +70,13 @@ export class LockSessions {
     return [...this.#sessions.values()].filter(session => session.heardMs < sinceMs)
   }
 
-  open(session: LockSession, inodeId: number): void {
-    if (session.opened.has(inodeId)) return
-    session.opened.add(inodeId)
-    this.#openers.set(inodeId, (this.#openers.get(inodeId) ?? 0) + 1)
+  /** Notes as many as it has room for. */
+  open(session: LockSession, inodeIds: readonly number[]): void {
+    for (const inodeId of inodeIds) {
+      if (session.opened.has(inodeId) || session.opened.size >= OPENS_MAX) continue
+      session.opened.add(inodeId)
+      this.#openers.set(inodeId, (this.#openers.get(inodeId) ?? 0) + 1)
+    }
   }
 
   close(session: LockSession, inodeId: number): void {
@@ -83,8 +86,8 @@ export class LockSessions {
     else this.#openers.delete(inodeId)
   }
 
-  /** Whether another session, too, has the file open. */
-  isShared(inodeId: number): boolean {
-    return (this.#openers.get(inodeId) ?? 0) > 1
+  /** Whether another session, too, has the file open. One that could not be noted counts as shared. */
+  isShared(session: LockSession, inodeId: number): boolean {
+    return !session.opened.has(inodeId) || (this.#openers.get(inodeId) ?? 0) > 1
   }
 }

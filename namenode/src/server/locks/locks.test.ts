@@ -246,3 +246,50 @@ t.test('locks that come in lists are checked and bounded too', async t => {
   a.incarnation = 0
   await t.rejects(a.openAgain([{ inodeId: 5, delegation: 0, locks: [...most, one] }]), invalid)
 })
+
+const CLAIM = { inodeId: 5, delegation: 0, locks: [piece('1', 'w')] }
+
+t.test('a lost lock stays lost when the answer that says so dies with the namenode', async t => {
+  const served = await ServedNamenode.start(t)
+  const { client, incarnation } = await Asker.open(served)
+  await served.client().call(endSession, { clientId: client.clientId })
+  const request = { incarnation, inodes: [CLAIM], opened: [] }
+  t.same((await client.call(rpc.openLocks, request)).lost, [5])
+  await served.stop()
+  await served.start()
+  t.same((await client.call(rpc.openLocks, request)).lost, [5])
+})
+
+t.test('claims whose answer got lost count, also if a file was opened since', async t => {
+  const served = await ServedNamenode.start(t)
+  const { client, incarnation } = await Asker.open(served)
+  await served.stop()
+  await served.start()
+  await client.call(rpc.openLocks, { incarnation, inodes: [CLAIM], opened: [] })
+  t.same((await client.call(rpc.openLocks, { incarnation, inodes: [CLAIM], opened: [8] })).lost, [])
+})
+
+t.test('an open file is known to be shared over a new connection, and over a restart', async t => {
+  const served = await ServedNamenode.start(t)
+  const [a, b] = [await Asker.open(served), await Asker.open(served)]
+  const reconnect = () =>
+    a.client.call(rpc.openLocks, { incarnation: a.incarnation, inodes: [], opened: [8] })
+  const open = () => b.client.call(rpc.declareOpens, { incarnation: b.incarnation, opened: [8], closed: [] })
+  await reconnect()
+  t.same(await open(), { shared: [8] })
+  await served.stop()
+  await served.start()
+  await b.openAgain([])
+  const early = open()
+  await b.renew()
+  await reconnect()
+  t.same(await early, { shared: [8] })
+})
+
+t.test('waits are bounded, so that the session is still heard', async t => {
+  const a = await Asker.open(await ServedNamenode.start(t))
+  await a.lock(5, piece('first', 'w'))
+  const waits = Array.from({ length: rpc.WAITS_MAX + 1 }, () => a.lock(5, piece('1', 'r'), { wait: true }))
+  await a.unlock(5, piece('first', 'w'))
+  t.match((await Promise.all(waits)).slice(-2), [{ outcome: granted }, { outcome: rpc.LOCK_OUTCOME.full }])
+})

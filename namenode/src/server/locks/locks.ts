@@ -3,7 +3,6 @@
  * session may decide for itself is said by `InodeDecisions`; requests of others wait until it has given that
  * back, or its time is over.
  */
-import { isDeepStrictEqual } from 'node:util'
 import { FsError } from '@hopbine/common/base/errors.ts'
 import type { Host } from '@hopbine/common/base/host.ts'
 import type { HeldLock, LockKind, LockPlace, WaitEnd, Waiter } from '@hopbine/common/locks/lock-queue.ts'
@@ -16,10 +15,10 @@ import {
   type LockAnswer,
   type lock as lockMethod,
   lockRecall,
-  OPENS_MAX,
   type openLocks,
   type restoreLocks,
   type returnLocks,
+  WAITS_MAX,
 } from '@hopbine/common/protocol/locks.ts'
 import { endSession } from '@hopbine/common/protocol/metadata.ts'
 import type { Method, RequestOf, ResponseOf } from '@hopbine/common/protocol/method.ts'
@@ -31,8 +30,10 @@ import {
   byPlace,
   heldOf,
   messageOf,
+  type Opening,
   PIECES_MAX,
   placeOf,
+  requireClaims,
   requirePiece,
   requirePieces,
 } from './lock-messages.ts'
@@ -45,6 +46,7 @@ const SWEEP_MS = 500
 const YIELD_MS = 1_000
 
 const GRANTED: LockAnswer = { outcome: LOCK_OUTCOME.granted, delegation: 0 }
+const FULL: LockAnswer = { outcome: LOCK_OUTCOME.full, delegation: 0 }
 
 export class Locks {
   readonly #host: Host
@@ -79,33 +81,30 @@ export class Locks {
   }
 
   open(
-    request: RequestOf<typeof openLocks>,
+    { incarnation, inodes, opened, unreachable = [] }: Opening,
     connection: ServerConnection,
   ): ResponseOf<typeof openLocks> | Promise<ResponseOf<typeof openLocks>> {
-    const { incarnation, inodes, opened } = request
     const known = this.#sessions.find(connection.clientId)
-    const repeated = isDeepStrictEqual(known?.reclaim?.request, request) ? known?.reclaim : undefined
+    const repeated = known?.reclaim?.from === incarnation ? known.reclaim : undefined
     if (known !== undefined && (known.incarnation === incarnation || repeated !== undefined)) {
+      this.#sessions.caller(connection, known.incarnation)
       // What it said last of its opens may have been lost with its connection.
-      this.declareOpens({ incarnation: known.incarnation, opened, closed: [] }, connection)
+      this.#sessions.open(known, opened)
       for (const inodeId of known.delegated) this.#remind(inodeId)
       return { incarnation: known.incarnation, lost: repeated?.lost ?? [] }
     }
-    requirePieces(
-      inodes.flatMap(({ locks }) => locks),
-      0,
-    )
-    if (new Set(inodes.map(({ inodeId }) => inodeId)).size < inodes.length) {
-      throw new FsError('INVALID_ARGUMENT', 'an inode is claimed twice')
-    }
+    requireClaims(inodes)
     if (known !== undefined) this.#endSession(known)
-    const session = this.#sessions.begin(connection)
     const isAwaited = incarnation !== 0 && this.#grace.awaits(connection.clientId)
-    const lost = inodes.filter(claim => !isAwaited || !this.#claim(session, claim))
-    for (const inodeId of opened.slice(0, OPENS_MAX)) this.#sessions.open(session, inodeId)
+    const lostWith = (claims: typeof inodes) => [...unreachable, ...claims.map(({ inodeId }) => inodeId)]
+    // It must not be remembered before it knows of its loss: the next leader would believe these claims.
+    if (!isAwaited && inodes.length > 0) return { incarnation, lost: lostWith(inodes) }
+    const session = this.#sessions.begin(connection)
+    const lost = lostWith(inodes.filter(claim => !this.#claim(session, claim)))
+    this.#sessions.open(session, opened)
     this.#grace.heard(connection.clientId)
-    const answer = { incarnation: session.incarnation, lost: lost.map(({ inodeId }) => inodeId) }
-    if (isAwaited) session.reclaim = { request, lost: answer.lost }
+    const answer = { incarnation: session.incarnation, lost }
+    if (isAwaited) session.reclaim = { from: incarnation, lost }
     return session.remembered?.then(() => answer) ?? answer
   }
 
@@ -136,6 +135,7 @@ export class Locks {
     const session = this.#sessions.caller(connection, request.incarnation)
     session.requests.get(number)?.cancel()
     if (this.#obstacle(session, inodeId) === undefined) return this.#decide(session, request)
+    if (session.requests.size >= WAITS_MAX) return FULL
     return this.#whenDecidable(session, inodeId, number, () => this.#decide(session, request))
   }
 
@@ -209,16 +209,14 @@ export class Locks {
   declareOpens(
     { incarnation, opened, closed }: { incarnation: number; opened: number[]; closed: number[] },
     connection: ServerConnection,
-  ): { shared: number[] } {
+  ): { shared: number[] } | Promise<{ shared: number[] }> {
     const session = this.#sessions.caller(connection, incarnation)
     for (const inodeId of closed) this.#sessions.close(session, inodeId)
-    const shared: number[] = []
-    for (const inodeId of opened) {
-      if (session.opened.size < OPENS_MAX) this.#sessions.open(session, inodeId)
-      // One that cannot be noted any more is treated as if others had it open, too.
-      if (this.#sessions.isShared(inodeId) || !session.opened.has(inodeId)) shared.push(inodeId)
-    }
-    return { shared }
+    this.#sessions.open(session, opened)
+    const answer = () => ({ shared: opened.filter(inodeId => this.#sessions.isShared(session, inodeId)) })
+    // Sessions that have not come back yet may have the files mapped.
+    const { over } = this.#grace
+    return over === undefined || opened.length === 0 ? answer() : over.then(answer)
   }
 
   #decide(session: LockSession, request: RequestOf<typeof lockMethod>): LockAnswer | Promise<LockAnswer> {
@@ -233,9 +231,8 @@ export class Locks {
       const { number } = this.#inodes.delegate(inodeId, session, this.#nextDelegation++)
       return { outcome: LOCK_OUTCOME.delegated, delegation: number }
     }
-    if (this.#table.heldBy(session.clientId) >= LOCKS_MAX) {
-      return { outcome: LOCK_OUTCOME.full, delegation: 0 }
-    }
+    if (this.#table.heldBy(session.clientId) >= LOCKS_MAX) return FULL
+    if (wait && session.requests.size >= WAITS_MAX) return FULL
     const place = placeOf(inodeId, piece.kind)
     const wanted = heldOf(session, piece)
     if (wait) return this.#wait(session, place, wanted, request.number)

@@ -2,7 +2,7 @@
  * A small file with the sessions that may hold locks, so that a namenode that starts knows for whom to wait.
  * It is written when a session opens its locks or ends, never for a lock.
  */
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { syncPath } from '../../log/sync-path.ts'
 
@@ -39,40 +39,34 @@ export class RememberedSessions implements Remembered {
   add(clientId: string): undefined {
     if (this.#ids.has(clientId)) return
     this.#ids.add(clientId)
-    this.#write(true)
+    this.#write()
   }
 
-  /** A name that a crash leaves costs the next start a wait, no more: it need not be durable. */
+  /** Durable too: a session whose name came back could claim locks that others have had since. */
   delete(clientId: string): void {
-    if (this.#ids.delete(clientId)) this.#write(false)
+    if (this.#ids.delete(clientId)) this.#write()
   }
 
   /** Writes what could not be written before. */
   catchUp(): void {
-    if (this.#isBehind) this.#write(true)
+    if (this.#isBehind) this.#write()
   }
 
-  #write(durable: boolean): void {
+  #write(): void {
     const wasBehind = this.#isBehind
     try {
       this.#isBehind = true
-      this.#replace(durable)
+      this.#replace()
       this.#isBehind = false
     } catch (error) {
       if (!wasBehind) this.#onFailure(error as Error)
     }
   }
 
-  #replace(durable: boolean): void {
+  #replace(): void {
     const path = join(this.#folder, NAME)
-    const file = openSync(`${path}.new`, 'w')
-    try {
-      writeSync(file, [...this.#ids].map(id => `${id}\n`).join(''))
-      if (durable) fsyncSync(file)
-    } finally {
-      closeSync(file)
-    }
+    writeFileSync(`${path}.new`, [...this.#ids].map(id => `${id}\n`).join(''), { flush: true })
     renameSync(`${path}.new`, path)
-    if (durable) syncPath(this.#folder)
+    syncPath(this.#folder)
   }
 }
