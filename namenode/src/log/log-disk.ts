@@ -27,7 +27,7 @@ export interface LogDisk {
   rename(from: string, to: string): void
 }
 
-const ZEROS = Buffer.alloc(2 * 1024 * 1024)
+const ZEROS = Buffer.alloc(512 * 1024)
 
 export function realLogDisk(folder: string): LogDisk {
   fs.mkdirSync(folder, { recursive: true })
