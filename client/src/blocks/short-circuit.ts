@@ -13,6 +13,7 @@ import {
   hasLocalSocket,
   isLocatable,
   located,
+  PACKET_BYTES_MAX,
   readRequest,
 } from '@hopbine/common/protocol/block.ts'
 import type { DatanodeAddress, LocatedBlock } from '@hopbine/common/protocol/types.ts'
@@ -31,8 +32,11 @@ const SILENCE_MS = 2_000
 const PAUSE_MS = 60_000
 /** Refusals that concern one block, not its datanode. */
 const BLOCK_CODES = ['BAD_CAPABILITY', 'BLOCK_NOT_FOUND', 'CORRUPT', 'UNSUPPORTED'] as const
-/** The path is another process's word: it must not lead elsewhere, nor to a FIFO that never opens. */
-const OPEN_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+/**
+ * Past the page cache, which holds the same bytes as pages of the mount. The path is another process's word:
+ * it must not lead elsewhere, nor to a FIFO that never opens.
+ */
+const OPEN_FLAGS = constants.O_DIRECT | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 type Place = ValueOf<typeof located>
 
@@ -42,24 +46,26 @@ export class ShortCircuit {
   readonly #pool: BlockPool
   /** By node id. */
   readonly #pausedUntilMs = new Map<string, number>()
-  #reads = 0
+  readonly #free = Array.from({ length: READS_MAX }, pageAligned)
 
   constructor(pool: BlockPool) {
     this.#pool = pool
   }
 
-  /** Fills `target` with verified bytes from `offset` of the block on. False: its content is undefined. */
+  /** Fills `target` with verified bytes from `offset` of the block on. False: nothing has happened. */
   async read(block: LocatedBlock, offset: number, target: Uint8Array): Promise<boolean> {
     const { length } = target
-    if (length < BYTES_MIN || !isLocatable(offset, length) || this.#reads >= READS_MAX) return false
+    if (length < BYTES_MIN || !isLocatable(offset, length)) return false
     const node = block.members.find(
       ({ host, nodeId }) =>
         hasLocalSocket(host) && performance.now() >= (this.#pausedUntilMs.get(nodeId) ?? 0),
     )
-    if (node === undefined) return false
-    this.#reads += 1
+    const memory = node && this.#free.pop()
+    if (node === undefined || memory === undefined) return false
     try {
-      await readVerified(await locate(this.#pool, node, { ...block, offset, length }), offset, target)
+      const bytes = memory.subarray(0, length)
+      await readVerified(await locate(this.#pool, node, { ...block, offset, length }), offset, bytes)
+      target.set(bytes)
       this.figures.bytes += length
       return true
     } catch (error) {
@@ -69,9 +75,14 @@ export class ShortCircuit {
       if (isOfNode) this.#pausedUntilMs.set(node.nodeId, performance.now() + PAUSE_MS)
       return false
     } finally {
-      this.#reads -= 1
+      this.#free.push(memory)
     }
   }
+}
+
+/** O_DIRECT needs such memory, and V8 maps pages for a buffer that can be resized. */
+function pageAligned(): Uint8Array {
+  return new Uint8Array(new ArrayBuffer(PACKET_BYTES_MAX, { maxByteLength: PACKET_BYTES_MAX }))
 }
 
 async function locate(
