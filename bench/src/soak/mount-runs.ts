@@ -40,6 +40,15 @@ export const MOUNT_RUNS: readonly SoakRun[] = [
     ],
   },
   {
+    name: 'race-directories',
+    workload: 'race',
+    args: ['--directories', '--calls', '120000'],
+    tenth: ['--directories', '--calls', '12000'],
+    bars: [
+      { name: 'directories: not linearizable', metric: 'errors', atMost: 0, unit: 'rounds', always: true },
+    ],
+  },
+  {
     name: 'upcalls',
     workload: 'upcalls',
     args: [],
