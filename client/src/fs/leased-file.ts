@@ -2,7 +2,7 @@
  * One inode that this session holds open for writing: its lease, its new blocks and its commits. It moves
  * no bytes, and after `complete` or `abandon` it is used no more.
  */
-import { isFsError } from '@hopbine/common/base/errors.ts'
+import { isFsError, isUndecided } from '@hopbine/common/base/errors.ts'
 import { inodePath } from '@hopbine/common/protocol/inode-path.ts'
 import {
   abandon,
@@ -14,7 +14,7 @@ import {
   punch,
   truncate,
 } from '@hopbine/common/protocol/metadata.ts'
-import type { RequestOf } from '@hopbine/common/protocol/method.ts'
+import type { Method, RequestOf } from '@hopbine/common/protocol/method.ts'
 import type { Extent, FileStatus, LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import { checkAbort } from './abort.ts'
 import { ExtentList } from './extents.ts'
@@ -43,6 +43,8 @@ export class LeasedFile {
   readonly #session: Session
   readonly #release: () => void
   #mayVanish = false
+  /** A `complete` got no answer, and may have given the lease back. */
+  #mayHaveEnded = false
 
   private constructor(session: Session, status: FileStatus) {
     this.#session = session
@@ -95,7 +97,7 @@ export class LeasedFile {
   /** A new open block, not on the nodes that just failed. */
   async addBlock(exclude: readonly string[], call: LeaseCall): Promise<LocatedBlock> {
     const request = { inodeId: this.inodeId, exclude: [...exclude] }
-    const { block } = await this.#session.rpc.call(addBlock, request, call)
+    const { block } = await this.#asHolder(addBlock, request, call)
     return { ...block, capability: Buffer.from(block.capability) }
   }
 
@@ -121,13 +123,13 @@ export class LeasedFile {
 
   /** Cuts the file or grows it by a hole; the lease stays. */
   async truncate(size: number, call: LeaseCall): Promise<void> {
-    const { status } = await this.#session.rpc.call(truncate, { path: inodePath(this.inodeId), size }, call)
+    const { status } = await this.#asHolder(truncate, { path: inodePath(this.inodeId), size }, call)
     this.status = status
   }
 
   /** Makes a range a hole; the lease stays. */
   async punch(offset: number, length: number, call: LeaseCall): Promise<void> {
-    const { status } = await this.#session.rpc.call(punch, { inodeId: this.inodeId, offset, length }, call)
+    const { status } = await this.#asHolder(punch, { inodeId: this.inodeId, offset, length }, call)
     this.status = status
   }
 
@@ -163,17 +165,38 @@ export class LeasedFile {
   }
 
   async #complete(request: RequestOf<typeof complete>, call: LeaseCall): Promise<FileStatus> {
-    const { status } = await this.#session.rpc.call(complete, request, call)
+    const { status } = await this.#asHolder(complete, request, call)
     this.#release()
     this.status = status
     return status
+  }
+
+  /**
+   * A call that needs the lease. One that was given back unknowingly is taken again, if nobody had it since.
+   */
+  async #asHolder<Req, Res>(method: Method<Req, Res>, request: Req, call: LeaseCall): Promise<Res> {
+    const { rpc } = this.#session
+    try {
+      return await rpc.call(method, request, call)
+    } catch (error) {
+      this.#mayHaveEnded ||= method.id === complete.id && isUndecided(error)
+      if (!this.#mayHaveEnded || !isFsError(error, 'LEASE_LOST')) throw error
+      const { status } = await rpc.call(append, { path: inodePath(this.inodeId) })
+      this.#mayHaveEnded = false
+      if (status.generation !== this.status.generation + 1) {
+        await rpc.call(abandon, { inodeId: this.inodeId })
+        throw error
+      }
+      this.status = status
+      return this.#asHolder(method, request, call)
+    }
   }
 
   async #commitBatch(extents: ExtentList, call: LeaseCall): Promise<void> {
     const batch = extents.take(EXTENTS_PER_BATCH)
     const request = { inodeId: this.inodeId, extents: batch, size: this.#sizeWith(batch) }
     try {
-      const { status } = await this.#session.rpc.call(commitExtents, request, call)
+      const { status } = await this.#asHolder(commitExtents, request, call)
       this.status = status
     } catch (error) {
       extents.restore(batch)

@@ -3,7 +3,7 @@
  * there are too many. A directory that is on its way in or out makes local calls wait.
  */
 
-import { type FsError, isFsError } from '@hopbine/common/base/errors.ts'
+import { type FsError, isFsError, isUndecided } from '@hopbine/common/base/errors.ts'
 import {
   acquireDirectory,
   releaseDirectory,
@@ -26,8 +26,6 @@ const REFUSALS_MAX = 65_536
 const FAILED_RETRY_MS = 1_000
 /** Between two tries to hand in what others wait for, in milliseconds. */
 const PAUSE_MS = 100
-/** Failures that do not say whether the namenode did what was asked. */
-const UNDECIDED_CODES = ['UNAVAILABLE', 'TIMED_OUT', 'NOT_LEADER', 'SESSION_EXPIRED'] as const
 
 export interface KeeperParts {
   readonly tenure: Tenure
@@ -233,7 +231,7 @@ export class LeaseKeeper {
    * After a change that may have been made or not, nothing is known of the inode: its directories go back.
    */
   noteFailure(inode: LocalInode | undefined, error: unknown): void {
-    if (inode === undefined || !UNDECIDED_CODES.some(code => isFsError(error, code))) return
+    if (inode === undefined || !isUndecided(error)) return
     void this.giveBack([...new Set(inode.places)])
   }
 

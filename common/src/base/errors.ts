@@ -339,3 +339,10 @@ const NODE_CODES: Readonly<Record<string, ErrorCode>> = {
   EPIPE: 'UNAVAILABLE',
   ETIMEDOUT: 'TIMED_OUT',
 }
+
+const UNDECIDED_CODES = ['UNAVAILABLE', 'TIMED_OUT', 'NOT_LEADER', 'SESSION_EXPIRED'] as const
+
+/** A failure that does not say whether the server did what was asked. */
+export function isUndecided(error: unknown): boolean {
+  return UNDECIDED_CODES.some(code => isFsError(error, code))
+}
