@@ -100,7 +100,7 @@ t.test('a file is closed while the last batch is on its way', async t => {
   t.equal((await plain.call(stat, { path, followLast: false })).status.size, 3)
 })
 
-t.test('files that come and go unsent do not use up the ids of a queue', { timeout: 120_000 }, async t => {
+t.test('files that come and go unsent do not use up the ids of a queue', async t => {
   const { leased, inner } = await openBorder(t)
   const path = childPath(inner, 'lock')
   for (let round = 0; round < 270; round++) {

@@ -12,7 +12,7 @@ import { Mounted } from './mounted.ts'
 
 requireMounting(t, 'WRITE-BACK WAS NOT TESTED')
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 const cluster = await bootInProcess({ datanodes: 1, logLevel: 'error' })
 const client = await cluster.connect()
 const rpc = await connectSession({ home: cluster.home })

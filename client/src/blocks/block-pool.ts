@@ -14,8 +14,6 @@ const READERS_MAX = 16
 const WAITING_MAX = 4096
 /** Open writers of one address; each holds a connection while it is open; more: BUSY. */
 const WRITERS_MAX = 512
-/** From so many on, writers do not keep their connections between two flushes. */
-const CROWD = WRITERS_MAX / 4
 /** Idle connections kept for one address. */
 const IDLE_MAX = 16
 /** An idle connection is closed after so long, in milliseconds. */
@@ -67,10 +65,11 @@ export class BlockPool {
     }
   }
 
-  /** A writer that has nothing more to send should make room. */
-  get isCrowded(): boolean {
-    for (const { writers } of this.#nodes.values()) if (writers >= CROWD) return true
-    return false
+  /** Share of the writers' places that is taken at the busiest address, 0 to 1. */
+  get crowding(): number {
+    let most = 0
+    for (const { writers } of this.#nodes.values()) most = Math.max(most, writers)
+    return most / WRITERS_MAX
   }
 
   /** Ends every idle connection; lent ones end when they are released. */

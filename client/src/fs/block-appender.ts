@@ -22,6 +22,11 @@ const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 1_000
 /** A node that failed gets no new block of this file for so long, in milliseconds. */
 const EXCLUDE_MS = 60_000
+/**
+ * From this crowding on the block is ended, which frees its connection. Who only flushes is likely to write
+ * on, so those who synced give way first.
+ */
+const CROWDED = { sync: 1 / 4, flush: 1 / 2 } as const
 
 export class BlockAppender {
   /** Acknowledged ranges that nobody has committed yet. */
@@ -62,13 +67,13 @@ export class BlockAppender {
 
   /** Resolves when everything appended is at every member and listed in `extents`. */
   async flush(): Promise<void> {
-    if (this.#pool.isCrowded) return this.finish()
+    if (this.#pool.crowding >= CROWDED.flush) return this.finish()
     await this.#settle(open => open.flush())
   }
 
   /** Resolves when everything appended is on disk at every member and listed in `extents`. */
   async sync(): Promise<void> {
-    if (this.#pool.isCrowded) return this.finish()
+    if (this.#pool.crowding >= CROWDED.sync) return this.finish()
     await this.#settle(open => open.sync())
     await this.#sealCopies()
   }

@@ -245,9 +245,10 @@ export class LeasedNamespace implements MountClient {
     await queue.sync(ticket)
   }
 
-  /** What was answered about open files is in the journal when it returns. */
-  writeDown(): void {
+  /** What was answered about open files is in the journal when it returns. Throws what `inodeId` lost. */
+  writeDown(inodeId?: number): void {
     this.#term?.tenure.queue.writeDown()
+    if (inodeId !== undefined && this.#lost.delete(inodeId)) throw lostError()
   }
 
   /**

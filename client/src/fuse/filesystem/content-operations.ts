@@ -96,7 +96,7 @@ export function flushFile(
   const saved = file.flushNow(isWritable) ? undefined : file.flush(isWritable)
   return after(saved, () => {
     context.writeMemory.note(file)
-    if (isWritable) context.parts.leases?.writeDown()
+    if (isWritable) context.parts.leases?.writeDown(file.inodeId)
     return done(header)
   })
 }

@@ -4,7 +4,6 @@
  * open block back, which would not outlast a sleep of this machine or a restart of a datanode.
  */
 
-import { isFsError } from '@hopbine/common/base/errors.ts'
 import type { MountContext } from './mount-context.ts'
 import type { OpenFile } from './open-file.ts'
 import { SoleOwner } from './project-view.ts'
@@ -20,10 +19,17 @@ export function startWriteBack(context: MountContext): () => void {
   const { isOperator, identity } = context.parts
   if (!isOperator && !(identity instanceof SoleOwner)) return () => undefined
   let isSaving = false
+  let seen = new Set<OpenFile>()
   const timer = setInterval(async () => {
     if (isSaving) return
     isSaving = true
-    await context.withEachWritten(file => save(context, file))
+    // Most files are closed before their second round.
+    const old = seen
+    seen = new Set()
+    await context.withEachWritten(async file => {
+      seen.add(file)
+      if (old.has(file)) await save(context, file)
+    })
     isSaving = false
   }, ROUND_MS).unref()
   return () => clearInterval(timer)
@@ -31,11 +37,12 @@ export function startWriteBack(context: MountContext): () => void {
 
 async function save({ parts, writeMemory }: MountContext, file: OpenFile): Promise<void> {
   try {
-    await (performance.now() - file.writtenMs < ROUND_MS ? file.sync() : file.spill())
+    // Writes go on during a sync, but would wait for a spill that finds no datanode.
+    await file.sync()
+    if (file.hasWriter && performance.now() - file.writtenMs >= ROUND_MS) await file.spill()
   } catch (error) {
-    if (!isFsError(error)) throw error
     // The bytes are kept, so the program's own fsync or close tries again and hears of it.
-    parts.logger.warn({ inodeId: file.inodeId, message: error.message }, 'write-back-failed')
+    parts.logger.warn({ inodeId: file.inodeId, message: (error as Error).message }, 'write-back-failed')
   }
   writeMemory.note(file)
 }
