@@ -118,6 +118,7 @@ export class LeaseGate {
 
   /** Whether anything is leased that requests of this connection could have to wait for. */
   mayDelay({ clientId }: ServerConnection, method: { readonly id: number }): boolean {
+    if (this.#proposals.hasWaiters) return true
     if (this.held + this.#proposals.grants.size === 0) return false
     return mayMoveQuota(method) || !this.#holdsAll(clientId)
   }
@@ -146,11 +147,8 @@ export class LeaseGate {
         for (const inodeId of leasesWithin(state, slot)) footprint.found.add(inodeId)
       }
     }
-    // A write is applied behind those under way, which may lead its paths into a leased directory.
     const changing =
-      footprint.found.size === 0 && method.kind === 'write' && !this.#holdsAll(connection.clientId)
-        ? footprint.passed.find(name => this.#proposals.isChanging(name))
-        : undefined
+      footprint.found.size === 0 ? this.#changingName(connection, method, request, footprint) : undefined
     if (footprint.found.size === 0 && changing === undefined) return false
     const writer = new Writer(256)
     method.request.encode(writer, request)
@@ -164,6 +162,19 @@ export class LeaseGate {
     const holderOf = (inodeId: number): string => state.leases.holderOf(inodeId)?.queueId ?? ''
     this.#recalls.wait(connection, footprint.found, holderOf, () => again(new Reader(kept)))
     return true
+  }
+
+  /** A write is applied behind those under way, which may lead its paths into a leased directory. */
+  #changingName<Req>(
+    { clientId }: ServerConnection,
+    method: Method<Req, unknown>,
+    request: Req,
+    { passed }: Footprint,
+  ): string | undefined {
+    if (method.kind !== 'write') return undefined
+    const awaited = this.#proposals.awaitedName(method.id, request)
+    const isAlone = this.held + this.#proposals.grants.size === 0 || this.#holdsAll(clientId)
+    return awaited ?? (isAlone ? undefined : passed.find(name => this.#proposals.isChanging(name)))
   }
 
   /** Recalls every directory leased at or below an inode; `again` follows when all are back. Throws BUSY. */

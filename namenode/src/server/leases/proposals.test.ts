@@ -35,3 +35,15 @@ t.test('those who wait for a name go on in order, while nobody changes it', t =>
   t.notOk(proposals.isChanging('old') || proposals.isChanging('new'))
   t.end()
 })
+
+t.test('further changes of a name queue behind those who wait for it', async t => {
+  const proposals = new Proposals()
+  const request = { from: '/missing/old', to: '/missing/new', mode: 0 }
+  proposals.add(rename.id, request)
+  t.equal(proposals.awaitedName(rename.id, request), undefined)
+  proposals.wait('new', () => t.equal(proposals.awaitedName(rename.id, request), undefined, 'its turn'))
+  t.equal(proposals.awaitedName(rename.id, request), 'new')
+  proposals.settle(rename.id, request)
+  proposals.wake()
+  t.notOk(proposals.hasWaiters)
+})

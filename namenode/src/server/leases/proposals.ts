@@ -44,6 +44,15 @@ export class Proposals {
     return this.#names.has(name)
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiting.size > 0
+  }
+
+  /** A name that others wait for and this write would change too: passing them, it could do so for ever. */
+  awaitedName(methodId: number, request: unknown): string | undefined {
+    return changedNames(methodId, request).find(name => this.#waiting.has(name) && this.isChanging(name))
+  }
+
   /** `again` is called by a `wake` that finds no change of the name under way. */
   wait(name: string, again: () => void): void {
     const others = this.#waiting.get(name)
@@ -60,17 +69,23 @@ export class Proposals {
   }
 
   #countNames(methodId: number, request: unknown, by: 1 | -1): void {
-    if (methodId === symlink.id) return this.#count((request as RequestOf<typeof symlink>).path, by)
-    if (methodId !== rename.id && methodId !== link.id) return
-    const { from, to } = request as RequestOf<typeof link>
-    if (methodId === rename.id) this.#count(from, by)
-    this.#count(to, by)
+    for (const name of changedNames(methodId, request)) {
+      const count = (this.#names.get(name) ?? 0) + by
+      if (count === 0) this.#names.delete(name)
+      else this.#names.set(name, count)
+    }
   }
+}
 
-  #count(path: string, by: 1 | -1): void {
-    const name = path.slice(path.lastIndexOf('/') + 1)
-    const count = (this.#names.get(name) ?? 0) + by
-    if (count === 0) this.#names.delete(name)
-    else this.#names.set(name, count)
-  }
+const NO_NAMES: readonly string[] = []
+
+function changedNames(methodId: number, request: unknown): readonly string[] {
+  if (methodId === symlink.id) return [lastName((request as RequestOf<typeof symlink>).path)]
+  if (methodId !== rename.id && methodId !== link.id) return NO_NAMES
+  const { from, to } = request as RequestOf<typeof link>
+  return methodId === rename.id ? [lastName(from), lastName(to)] : [lastName(to)]
+}
+
+function lastName(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
 }
