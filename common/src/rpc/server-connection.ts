@@ -347,10 +347,10 @@ export class ServerConnection {
     this.#aliveTimer ??= setTimeout(() => this.#showLife(), ALIVE_MS).unref()
   }
 
-  /** A client of a group would take the silence for death, and send all its requests once more. */
+  /** A client would take the silence for death, and send all its requests once more. */
   #showLife(): void {
     this.#aliveTimer = undefined
-    if (!this.#paused || !this.#open || this.#service.ownGroup === undefined) return
+    if (!this.#paused || !this.#open) return
     const writer = new Writer(32)
     this.#begin(FRAME_KIND.push, { id: 0, method: PUSH.alive }, writer)
     writer.patchU32(0, writer.position - 4)
