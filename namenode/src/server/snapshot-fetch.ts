@@ -143,7 +143,11 @@ export class SnapshotFetch {
       await file.appendFile(chunk.data)
       storedBytes = chunk.offset + chunk.data.length
     }
-    await file.datasync()
+    await file.datasync().catch((error: unknown) => {
+      // The page cache would vouch for what the disk may lack.
+      rmSync(incoming.folder, { recursive: true })
+      throw error
+    })
     receiving.noteStored(storedBytes)
     this.progress = { storedBytes, bytes: offer.bytes }
   }

@@ -12,6 +12,7 @@ import { wireConfiguration } from '../../cluster/wire-message.ts'
 import type { MemberId } from '../../raft/messages.ts'
 import { type SnapshotOffer, SnapshotSending } from '../../raft/snapshot-transfer.ts'
 import { removeInSteps } from '../../replica/large-files.ts'
+import { usedBytes } from '../../store/database.ts'
 import { requireSnapshotRoom } from '../disk-space.ts'
 import type { Foundation } from '../parts.ts'
 
@@ -92,8 +93,7 @@ export class SnapshotSource {
   async #make(path: string, number: number): Promise<SnapshotOffer> {
     const { replica, checkpointer, backups, folder } = this.#foundation
     const from = replica.leader
-    const figure = (name: string): number => replica.state.db.pragma(name, { simple: true }) as number
-    const storeBytes = (figure('page_count') - figure('freelist_count')) * figure('page_size')
+    const storeBytes = usedBytes(replica.state.db)
     await Promise.all(this.#removals)
     await requireSnapshotRoom(folder, storeBytes * this.#unwritten, from)
     await mkdir(backups.folder, { recursive: true })
