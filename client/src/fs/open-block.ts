@@ -39,6 +39,8 @@ export class OpenBlock {
   readonly #openedAtMs = performance.now()
   readonly #ageing: NodeJS.Timeout
   #syncedLength = 0
+  /** Nothing may be sent behind a seal: the connection is another's by then. */
+  #sealed: Promise<number> | undefined
 
   private constructor(block: LocatedBlock, sink: BlockSink, copies: UnsealedCopies) {
     this.block = block
@@ -99,8 +101,8 @@ export class OpenBlock {
 
   /** Syncs, and nothing is put in any more. */
   async seal(): Promise<void> {
-    const length = await this.#sink.seal()
-    this.#syncedLength = length
+    this.#sealed = this.#sink.seal()
+    this.#syncedLength = await this.#sealed
     clearTimeout(this.#ageing)
   }
 
@@ -164,7 +166,7 @@ export class OpenBlock {
 
   /** A failure ends the sink, so the next call meets it; by then it may be too late to seal the copies. */
   async #syncAged(copies: UnsealedCopies): Promise<void> {
-    if ((await operatingError(this.sync())) === undefined || !this.isUnsynced) return
+    if ((await operatingError(this.#sealed ?? this.sync())) === undefined || !this.isUnsynced) return
     copies.add(this.block, this.acknowledged)
     if ((await operatingError(copies.sealNext([]))) === undefined) this.#syncedLength = this.acknowledged
   }
