@@ -47,6 +47,7 @@ t.test('the command line itself', async t => {
     ['-help ls', 0, /^-ls \[-C\].* :\n {2}Lists .*\n\n {2}-C +Show paths only\./, ''],
     ['-usage ls', 0, /^Usage: .*\n\t\[-ls /, ''],
     ['-ls --help', 0, /^-ls /, ''],
+    ['--help', 0, /-ls /, ''],
     ['-help nope', 255, '', '-help: nope: Unknown command\n'],
     ['-nope', 255, '', /^-nope: Unknown command\n/],
     ['-chmdo', 255, '', '-chmdo: Unknown command\nDid you mean -chmod?\n'],

@@ -25,7 +25,7 @@ export async function runShell(words: readonly string[]): Promise<number> {
   const [word, ...args] = rest
   if (word === undefined || word === '-help' || word === '-usage' || leading.has('-help')) {
     const { printHelp } = await import('./help.ts')
-    return printHelp(word, args)
+    return printHelp(word ?? (leading.has('-help') ? '-help' : undefined), args)
   }
   const command = await commandNamed(word)
   if (command === undefined) return printUnknown(word)
