@@ -62,8 +62,7 @@ export class BlockSession implements ChannelHandler {
     if (this.#write !== undefined && request === this.#request) {
       return this.#write.frame(kind, head, dataBytes)
     }
-    if (this.#isBusy || this.#write !== undefined)
-      throw new FsError('BAD_FRAME', 'a connection serves one request at a time')
+    if (!this.isIdle) throw new FsError('BAD_FRAME', 'a connection serves one request at a time')
     if (dataBytes > 0) throw new FsError('BAD_FRAME', 'this request carries no data')
     this.#request = request
     this.#begin(kind, request, head)

@@ -119,13 +119,17 @@ export class LeaseGate {
   /** Whether anything is leased that requests of this connection could have to wait for. */
   mayDelay({ clientId }: ServerConnection, method: { readonly id: number }): boolean {
     if (this.#proposals.hasWaiters) return true
-    if (this.held + this.#proposals.grants.size === 0) return false
+    if (this.#heldOrProposed === 0) return false
     return mayMoveQuota(method) || !this.#holdsAll(clientId)
+  }
+
+  get #heldOrProposed(): number {
+    return this.held + this.#proposals.grants.size
   }
 
   #holdsAll(clientId: string): boolean {
     const own = this.#options.replica.state.leases.queue(this.#ownOf(clientId))
-    return own?.leases.size === this.held + this.#proposals.grants.size
+    return own?.leases.size === this.#heldOrProposed
   }
 
   /**
@@ -173,7 +177,7 @@ export class LeaseGate {
   ): string | undefined {
     if (method.kind !== 'write') return undefined
     const awaited = this.#proposals.awaitedName(method.id, request)
-    const isAlone = this.held + this.#proposals.grants.size === 0 || this.#holdsAll(clientId)
+    const isAlone = this.#heldOrProposed === 0 || this.#holdsAll(clientId)
     return awaited ?? (isAlone ? undefined : passed.find(name => this.#proposals.isChanging(name)))
   }
 
