@@ -135,7 +135,8 @@ export const command = defineCommand({
           if (heard < datanodes) notice(`only ${heard} of ${datanodes} datanodes have registered so far`)
           if (prepared.fresh) await makeFirstFolders(layout, sockets)
         },
-        onReady: up => announce(up, values.json),
+        platformLines: async platform => (values.json ? [] : platformLines(layout.home, sockets, platform)),
+        onReady: (up, ofPlatform) => announce(up, ofPlatform, values.json),
         onNotice: notice,
       })
     } finally {
@@ -185,7 +186,7 @@ async function lockHome(layout: HomeLayout): Promise<Lock> {
   }
 }
 
-async function announce(up: UpFile, json: boolean): Promise<void> {
+function announce(up: UpFile, ofPlatform: readonly string[], json: boolean): void {
   if (json) {
     process.stdout.write(`${JSON.stringify(up)}\n`)
     return
@@ -202,7 +203,7 @@ async function announce(up: UpFile, json: boolean): Promise<void> {
     `  ${hopbine} fs${home} -ls /data`,
     `  ${hopbine} fs${home} -cat /data/hello.txt`,
     `  ${hopbine} admin status${home}`,
-    ...(up.platform === undefined ? [] : ['', ...(await platformLines(up.home, up.platform))]),
+    ...(ofPlatform.length === 0 ? [] : ['', ...ofPlatform]),
   ]
   process.stderr.write(`${lines.join('\n')}\n`)
 }

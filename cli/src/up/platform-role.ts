@@ -52,6 +52,7 @@ export function describePlatform(
 /** For the terminal, never for a file. Each start has a new link until the administrator has used one. */
 export async function platformLines(
   home: string,
+  sockets: readonly string[],
   { url, httpUrl, publicUrl }: UpPlatform,
 ): Promise<string[]> {
   const { FileSystem, isFsError } = await import('@hopbine/client/index.ts')
@@ -59,7 +60,7 @@ export async function platformLines(
   const { issueLink } = await import('@hopbine/platform/accounts/links.ts')
   const where = `The REST service is at ${httpUrl} and ${url}; see /api/v1/docs there.`
   try {
-    using operator = await FileSystem.connect({ home })
+    using operator = await FileSystem.connect({ home, socket: sockets })
     const { name, isAdmin, canSignIn, state } = await firstAccount(operator)
     if (canSignIn || !isAdmin || state !== 'active') return [where]
     const { link } = await issueLink(operator, publicUrl, name)

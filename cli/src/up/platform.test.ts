@@ -3,7 +3,10 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { get } from 'node:https'
 import { join } from 'node:path'
 import { RestClient } from '@hopbine/bench/cluster/rest-client.ts'
+import { FileSystem } from '@hopbine/client/index.ts'
 import { present } from '@hopbine/common/base/assert.ts'
+import { firstAccount } from '@hopbine/platform/accounts/first-admin.ts'
+import { issueLink, useLink } from '@hopbine/platform/accounts/links.ts'
 import t from 'tap'
 import { Installation, run, until } from '../testing/installation.ts'
 
@@ -50,6 +53,16 @@ t.test('up starts the REST service, and its link lets the first administrator in
   const second = await installation.up([], BY_DEFAULT)
   await second.says('The REST service is at')
   t.notMatch(second.err, 'welcome#', 'no link once there is a password')
+})
+
+t.test('a link that is made as soon as up.json is there is not ended by that of up', async t => {
+  const installation = new Installation()
+  t.teardown(() => installation.remove())
+  const up = await installation.up([], BY_DEFAULT)
+  using operator = await FileSystem.connect({ home: installation.home })
+  const { link } = await issueLink(operator, 'http://here', (await firstAccount(operator)).name)
+  await up.says('/welcome#')
+  t.has(await useLink(operator, new URL(link).hash.slice(1), password), { name: 'admin', canSignIn: true })
 })
 
 t.test('options that make no sense are refused before anything starts', async t => {

@@ -7,7 +7,7 @@ import { freePorts } from '@hopbine/common/rpc/free-ports.ts'
 import { CommandError, EXIT } from '../exit.ts'
 import { rememberedPorts, rememberPorts } from '../home/ports.ts'
 import type { PreparedHome } from '../home/prepare.ts'
-import type { UpFile, UpNamenode, UpRole } from '../home/up-file.ts'
+import type { UpFile, UpNamenode, UpPlatform, UpRole } from '../home/up-file.ts'
 import { writeWhole } from '../home/write-whole.ts'
 import { versionOf } from '../output/version.ts'
 import { describePlatform, PLATFORM, type PlatformChoice, platformSpec } from './platform-role.ts'
@@ -33,8 +33,10 @@ export interface SessionOptions extends SpecOptions {
   readonly platform: PlatformChoice | undefined
   /** Called when everything serves, before `up.json` is written; may throw. */
   onServing(): Promise<void>
+  /** What is to be said of the REST service. Asked before `up.json` lets others in: it may make a link. */
+  platformLines(platform: UpPlatform): Promise<string[]>
   /** Called when `up.json` is there. */
-  onReady(up: UpFile): Promise<void>
+  onReady(up: UpFile, platformLines: readonly string[]): void
   onNotice(sentence: string): void
 }
 
@@ -67,10 +69,10 @@ export async function runSession(options: SessionOptions): Promise<number> {
   })
   try {
     const starting = start(options, supervisor, ports)
-    const early = await Promise.race([starting, signals.asked.then(() => undefined)])
-    if (early === 'serving') {
+    const platformLines = await Promise.race([starting, signals.asked.then(() => undefined)])
+    if (platformLines !== undefined) {
       isReady = true
-      await options.onReady(writeUpFile(options, supervisor, ports))
+      options.onReady(writeUpFile(options, supervisor, ports), platformLines)
       const failure = await Promise.race([lost, signals.asked.then(() => undefined)])
       if (failure !== undefined) throw new CommandError(failure)
     }
@@ -83,7 +85,8 @@ export async function runSession(options: SessionOptions): Promise<number> {
   }
 }
 
-async function start(options: SessionOptions, supervisor: Supervisor, ports: Ports): Promise<'serving'> {
+/** Resolves when everything serves, to what is to be said of the REST service. */
+async function start(options: SessionOptions, supervisor: Supervisor, ports: Ports): Promise<string[]> {
   const failure = await supervisor.start(() => datanodeSpecs(options, namenodesOf(supervisor), ports))
   if (failure !== undefined) throw new CommandError(failure)
   await options.onServing()
@@ -93,7 +96,8 @@ async function start(options: SessionOptions, supervisor: Supervisor, ports: Por
     const userFailure = await supervisor.startUser(spec)
     if (userFailure !== undefined) throw new CommandError(userFailure)
   }
-  return 'serving'
+  const platform = describePlatform(supervisor.user(PLATFORM), options.platform, ports)
+  return platform === undefined ? [] : options.platformLines(platform)
 }
 
 /** Members of a group must know of each other where they are before they start. */
