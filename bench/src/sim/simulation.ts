@@ -112,6 +112,7 @@ function drawSettings(chance: Chance): Settings {
     // One entry a message and one message at a time leave the most states half way.
     inFlightMessagesMax: chance.happens(0.4) ? 1 : 2 + chance.below(7),
     messageBytesMax: chance.happens(0.4) ? 1 : 8 * (2 + chance.below(15)),
+    backlogEntriesPerTickMin: 4,
     diskTicks: 20,
     keptEntries: chance.happens(0.5) ? 0 : chance.below(30),
     uncommittedBytesMax: 8 * (8 + chance.below(64)),

@@ -4,6 +4,7 @@
  * heartbeats while a snapshot is under way (thesis 10.2.1, pipelining and batching).
  */
 import { assert } from '@hopbine/common/base/assert.ts'
+import { Pace } from './pace.ts'
 import type { Settings } from './settings.ts'
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
@@ -31,8 +32,10 @@ export class Progress {
   #stuckTicks = 0
   /** The last round of heartbeats that it answered. */
   answeredRound = 0
+  readonly pace: Pace
 
-  constructor(next: number, settings: Settings) {
+  constructor(next: number, committed: number, settings: Settings) {
+    this.pace = new Pace(settings.backlogEntriesPerTickMin, committed)
     this.#next = next
     this.#settings = settings
   }
@@ -71,7 +74,8 @@ export class Progress {
   }
 
   /** The leader's log ends at `lastIndex`. */
-  tick(lastIndex: number): void {
+  tick(lastIndex: number, committed: number): void {
+    this.pace.tick(committed)
     this.#silentTicks += 1
     if (this.#matched < lastIndex) this.#stuckTicks += 1
   }

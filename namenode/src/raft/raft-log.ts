@@ -161,12 +161,15 @@ export class RaftLog {
     return true
   }
 
-  /** Entries from `from` on for one message, or undefined if they are not at hand. */
-  read(from: number, bytesMax: number): readonly Entry[] | undefined {
+  /**
+   * Entries from `from` on for one message, or undefined if they are not at hand. At most `storedMax` are
+   * read from the disk.
+   */
+  read(from: number, bytesMax: number, storedMax = Number.POSITIVE_INFINITY): readonly Entry[] | undefined {
     assert(from > this.baseIndex, 'what was compacted cannot be read')
     if (from > this.lastIndex) return []
-    if (from <= this.#saved) return this.#reader.read(from, this.#saved, bytesMax)
-    return upToBytes(this.#unsaved, from - this.#saved - 1, bytesMax)
+    if (from > this.#saved) return upToBytes(this.#unsaved, from - this.#saved - 1, bytesMax)
+    return this.#reader.read(from, Math.min(this.#saved, from + storedMax - 1), bytesMax)
   }
 
   /** Forgets entries up to `index`, which a snapshot of the state holds. */

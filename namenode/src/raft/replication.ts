@@ -25,11 +25,12 @@ export class Replication {
 
   /** Makes room for who came, and forgets who left. */
   noteConfiguration(): void {
-    const ids = membersOf(this.#state.membership.inForce).filter(id => id !== this.#state.id)
+    const { id: self, log, membership, settings } = this.#state
+    const ids = membersOf(membership.inForce).filter(id => id !== self)
     for (const id of this.#members.keys()) if (!ids.includes(id)) this.#members.delete(id)
     for (const id of ids) {
       if (this.#members.has(id)) continue
-      this.#members.set(id, new Progress(this.#state.log.lastIndex + 1, this.#state.settings))
+      this.#members.set(id, new Progress(log.lastIndex + 1, log.committed, settings))
     }
   }
 
@@ -42,10 +43,11 @@ export class Replication {
   }
 
   tick(): void {
-    for (const progress of this.#members.values()) progress.tick(this.#state.log.lastIndex)
+    const { lastIndex, committed } = this.#state.log
+    for (const progress of this.#members.values()) progress.tick(lastIndex, committed)
   }
 
-  /** Sends each member what it lacks, as far as its window is open. */
+  /** Sends each member what it lacks, as far as its window is open and its pace allows. */
   sendAll(): void {
     for (const [id, progress] of this.#members) this.#sendTo(id, progress)
   }
@@ -80,8 +82,12 @@ export class Replication {
     const { log, settings } = this.#state
     while (!progress.isPaused && progress.next <= log.lastIndex) {
       if (progress.next <= log.baseIndex) return this.#sendSnapshot(id, progress)
-      const entries = log.read(progress.next, settings.messageBytesMax)
+      const isBacklog = progress.next <= log.committed
+      const entriesMax = isBacklog ? progress.pace.allowance(log.committed) : Number.POSITIVE_INFINITY
+      if (entriesMax === 0) return
+      const entries = log.read(progress.next, settings.messageBytesMax, entriesMax)
       if (entries === undefined) return
+      if (isBacklog) progress.pace.noteSent(entries.length)
       this.#sendEntries(id, progress, entries)
     }
     if (progress.state === 'probe' && !progress.isPaused) this.#sendEntries(id, progress, [])

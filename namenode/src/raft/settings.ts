@@ -21,6 +21,8 @@ export interface Settings {
   readonly inFlightBytesMax: number
   /** Bytes of entries in one message; a single larger entry passes. */
   readonly messageBytesMax: number
+  /** A member that catches up while the others commit gets at least so many entries a tick; see `Pace`. */
+  readonly backlogEntriesPerTickMin: number
   /** Bytes of proposals not yet committed; more are refused. A single larger one passes. */
   readonly uncommittedBytesMax: number
   /**
@@ -51,6 +53,7 @@ export const DEFAULT_SETTINGS: Settings = {
   inFlightMessagesMax: 64,
   inFlightBytesMax: 16 * 1024 * 1024,
   messageBytesMax: 1024 * 1024,
+  backlogEntriesPerTickMin: 512,
   uncommittedBytesMax: 128 * 1024 * 1024,
   diskTicks: 40,
   keptEntries: 0,
@@ -64,5 +67,6 @@ export function checkSettings(settings: Settings): void {
   assert(electionTicks >= 3 * heartbeatTicks, 'two lost heartbeats are no reason for an election')
   assert(priority >= 0 && priority <= 1, 'a priority lies between 0 and 1')
   assert(settings.diskTicks >= 1 && settings.keptEntries >= 0, 'a bound of time, a number of entries')
+  assert(settings.backlogEntriesPerTickMin >= 1, 'a member that is behind catches up')
   assert(settings.inFlightMessagesMax >= 1 && settings.messageBytesMax >= 1, 'something may be in flight')
 }
