@@ -77,8 +77,11 @@ export class Group {
     throw new BenchError(`nobody leads within ${LEADER_MS} ms`)
   }
 
-  /** Resolves when every member has applied what was committed when it was asked. */
-  async untilLevel(limitMs: number): Promise<void> {
+  /**
+   * Resolves when every member has applied what was committed when it was asked. Each look costs every member
+   * a new connection.
+   */
+  async untilLevel(limitMs: number, lookMs = LOOK_MS): Promise<void> {
     const deadline = performance.now() + limitMs
     const committed = (await this.ask(await this.leader()))?.committed ?? 0
     for (;;) {
@@ -88,7 +91,7 @@ export class Group {
         const seen = answers.map(answer => answer?.applied ?? 'away').join(', ')
         throw new BenchError(`members have applied ${seen} of ${committed} after ${limitMs} ms`)
       }
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+      await new Promise(resolve => setTimeout(resolve, lookMs))
     }
   }
 }

@@ -5,6 +5,8 @@ import { measureDisturbance, rateOption } from './steady-creates.ts'
 import { defineWorkload } from './workload.ts'
 
 const base = '/bench-catchup'
+/** Seldom, or the looking would be the disturbance. In milliseconds. */
+const LOOK_MS = 250
 const options = [
   { name: 'seconds', type: 'count', minimum: 1, default: 60, sentence: 'How long the follower is away.' },
   rateOption,
@@ -26,10 +28,10 @@ export const workload = defineWorkload({
       await cluster.startAgain(`namenode-${away}`)
       const beganMs = performance.now()
       const missedEntries = (await cluster.status()).appliedIndex - leftAt
-      await cluster.group.untilLevel(LEVEL_MS + seconds * 1000)
+      await cluster.group.untilLevel(LEVEL_MS + seconds * 1000, LOOK_MS)
       const catchUpSeconds = (performance.now() - beganMs) / 1000
       // What was written meanwhile belongs to the disturbance too.
-      await cluster.group.untilLevel(LEVEL_MS + seconds * 1000)
+      await cluster.group.untilLevel(LEVEL_MS + seconds * 1000, LOOK_MS)
       return { missedEntries, catchUpSeconds, catchUpRatio: missedEntries / catchUpSeconds / rate }
     }
     return measureDisturbance(bench, { folder: `${base}/${bench.run}-${repetition}`, rate, seconds, disturb })
