@@ -1,7 +1,8 @@
 /** Checkpoints of a real database file, on a clock that the test moves. */
-import fs, { copyFileSync } from 'node:fs'
+import fs, { copyFileSync, readlinkSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { makeLogger } from '@hopbine/common/base/log.ts'
 import { mkdir } from '@hopbine/common/protocol/metadata.ts'
 import Database from 'better-sqlite3'
@@ -62,17 +63,23 @@ t.test('a busy shard writes over its WAL, an idle one gives the space back', asy
   db.close()
 })
 
-t.test('a failed fsync of the store is fatal, and no log is given up for it', async t => {
-  const fatal = Promise.withResolvers<Error>()
-  const { time, db, checkpointer } = await openShard(t, fatal.resolve)
-  const failure = Object.assign(new Error('EIO'), { code: 'EIO', syscall: 'fdatasync' })
-  const calls = t.capture(fs, 'fdatasync', (_fd: number, done: (error: Error) => void) => done(failure))
-  syncBuiltinESMExports()
-  time.advance(30_500)
-  t.equal(await fatal.promise, failure)
-  calls.restore()
-  syncBuiltinESMExports()
-  t.notOk(await checkpointer.stop(), 'a later fsync that succeeds proves nothing')
-  t.equal(checkpointer.durableIndex, 0)
-  db.close()
-})
+for (const file of ['store.db', 'store.db-wal']) {
+  t.test(`a failed fsync of ${file} is fatal, and no log is given up for it`, async t => {
+    const fatal = Promise.withResolvers<Error>()
+    const { time, db, checkpointer } = await openShard(t, fatal.resolve)
+    const failure = Object.assign(new Error('EIO'), { code: 'EIO', syscall: 'fdatasync' })
+    const calls = t.capture(fs, 'fdatasync', (fd: number, done: (error: Error | null) => void) =>
+      done(readlinkSync(`/proc/self/fd/${fd}`).endsWith(file) ? failure : null),
+    )
+    syncBuiltinESMExports()
+    time.advance(500)
+    await setImmediate()
+    time.advance(30_000)
+    t.equal(await fatal.promise, failure)
+    calls.restore()
+    syncBuiltinESMExports()
+    t.notOk(await checkpointer.stop(), 'a later fsync that succeeds proves nothing')
+    t.equal(checkpointer.durableIndex, 0)
+    db.close()
+  })
+}

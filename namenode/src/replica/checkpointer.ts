@@ -57,8 +57,12 @@ export class Checkpointer {
   readonly #gauge: Database.Database
   /** Of the database file. Open until the end: closing it drops SQLite's locks on that file. */
   readonly #descriptor: number
+  readonly #walDescriptor: number
   readonly #cancel: () => void
   #running: Promise<void> | undefined
+  #writingBack: Promise<void> | undefined
+  /** How much of the WAL was in use when its last sync began. */
+  #writtenBackBytes = 0
   #lastMs: number
   #copies = 0
   #hasFailed = false
@@ -74,6 +78,7 @@ export class Checkpointer {
     this.#onFatal = onFatal
     this.#gauge = new Database(path)
     this.#descriptor = openSync(path, 'r')
+    this.#walDescriptor = openSync(`${path}-wal`, 'r')
     this.#pageBytes = this.#gauge.pragma('page_size', { simple: true }) as number
     this.#lastMs = host.clock.monotonicMs()
     // Opening replayed and committed; until the first checkpoint only the log vouches for it.
@@ -107,10 +112,12 @@ export class Checkpointer {
   async stop(): Promise<boolean> {
     this.#cancel()
     await this.#running
+    await this.#writingBack
     await Promise.all([this.#pool.destroy(), this.#copyPool.destroy()])
     const isSmall = !this.#hasFailed && this.#measure().restBytes <= WAL_STOP_BYTES
     this.#gauge.close()
     if (isSmall) this.#finish('TRUNCATE')
+    closeSync(this.#walDescriptor)
     closeSync(this.#descriptor)
     return isSmall
   }
@@ -135,11 +142,12 @@ export class Checkpointer {
     const { appliedIndex } = this.#replica.machine
     const isIdle = appliedIndex === this.#lookedAtIndex
     this.#lookedAtIndex = appliedIndex
-    // A copy keeps the WAL as it is.
-    if (this.isRunning || this.#copies > 0 || this.#hasFailed || this.walBytes === 0) return
+    if (this.isRunning || this.#hasFailed || this.walBytes === 0) return
     const { usedBytes, restBytes } = this.#measure()
     const isFull = usedBytes >= WAL_START_BYTES && restBytes > 0
-    if (!isFull && this.#host.clock.monotonicMs() - this.#lastMs <= QUIET_MS) return
+    const isDue = isFull || this.#host.clock.monotonicMs() - this.#lastMs > QUIET_MS
+    // A copy keeps the WAL as it is.
+    if (!isDue || this.#copies > 0) return this.#writeBack(usedBytes)
     this.#running = this.#checkpoint(isIdle ? 'TRUNCATE' : 'RESTART')
       .catch((error: NodeJS.ErrnoException) => this.#failed(error))
       .finally(() => {
@@ -148,7 +156,20 @@ export class Checkpointer {
       })
   }
 
+  /** Else the WAL would go to the disk in one piece when a checkpoint begins, with commits behind it. */
+  #writeBack(usedBytes: number): void {
+    if (this.#writingBack !== undefined || usedBytes === this.#writtenBackBytes) return
+    this.#writtenBackBytes = usedBytes
+    this.#writingBack = promisify(fdatasync)(this.#walDescriptor)
+      .catch((error: NodeJS.ErrnoException) => this.#failed(error))
+      .finally(() => {
+        this.#writingBack = undefined
+      })
+  }
+
   async #checkpoint(ending: Ending): Promise<void> {
+    await this.#writingBack
+    if (this.#hasFailed) return
     const task: DiskTask = { kind: 'checkpoint', path: this.#path }
     for (let before = Number.POSITIVE_INFINITY; ; ) {
       this.#replica.commit()
@@ -165,8 +186,9 @@ export class Checkpointer {
 
   #failed(error: NodeJS.ErrnoException): void {
     this.#logger.error({ message: error.message }, 'checkpoint-failed')
-    this.#hasFailed = error.syscall === 'fdatasync' || error.code === 'SQLITE_IOERR_FSYNC'
-    if (this.#hasFailed) this.#onFatal(error)
+    if (error.syscall !== 'fdatasync' && error.code !== 'SQLITE_IOERR_FSYNC') return
+    this.#hasFailed = true
+    this.#onFatal(error)
   }
 }
 
