@@ -26,6 +26,8 @@ export class LogOpening {
   readonly letGo: string[] = []
   /** Bytes behind the last sound frame that were cut. */
   tornBytes = 0
+  /** Bytes of the segment opened last that its last frame knows to be on the disk. */
+  #settled = 0
 
   constructor(disk: LogDisk, contents: LogContents, baseIndex: number, baseTerm: number) {
     this.#disk = disk
@@ -107,10 +109,12 @@ export class LogOpening {
   #scan(segment: Segment, all: Buffer): void {
     const bytes = all.subarray(0, segment.room)
     for (const vote of segment.keptVotes(all)) this.#contents.noteVote(vote)
+    this.#settled = segment.end
     for (;;) {
       const frame = decodeFrame(bytes, segment.end, segment.header.salt)
       if (frame === undefined || !this.#take(segment, frame)) break
       segment.end += frame.bytes
+      this.#settled = frame.settled
     }
     if (wasSettled(bytes, segment.end, segment.header.salt)) {
       throw damaged(segment.name, segment.end, this.#contents.lastIndex)
@@ -135,13 +139,17 @@ export class LogOpening {
 
   /**
    * What a crash left behind the last sound frame was never acknowledged: it becomes zeros. What is sound may
-   * still be in memory only, if just the process ended; it counts as stored from now on.
+   * still be in memory only, if just the process ended; it counts as stored from now on. It is written again
+   * for that: after a failed fsync Linux keeps pages readable that it will never try to store (Rebello et
+   * al., ATC 2020).
    */
   #cutTornEnd(): void {
     const segment = this.segments.at(-1)
     if (segment === undefined) return
     const bytes = readAll(segment.file)
     const lastUsed = bytes.subarray(segment.end, segment.room).findLastIndex(byte => byte !== 0)
+    segment.file.write(bytes.subarray(this.#settled, segment.end), this.#settled)
+    segment.file.write(bytes.subarray(segment.room), segment.room)
     giveBack(bytes)
     this.tornBytes = lastUsed + 1
     if (lastUsed >= 0) segment.clearUpTo(segment.end + lastUsed + 1)

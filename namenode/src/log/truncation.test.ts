@@ -109,6 +109,29 @@ t.test('a failed sync of the segment before is no lack of room', async t => {
   await t.rejects(log.roll(), failure)
 })
 
+t.test('what a failed sync left in memory is written again before anything is built on it', async t => {
+  const disk = new MemoryLogDisk()
+  const log = await openLog(disk)
+  await append(log, ['a'], 1)
+  const long = 'b'.repeat(600)
+  disk.failSync = new Error('EIO')
+  await t.rejects(append(log, [long], 1), disk.failSync)
+  disk.failSync = undefined
+  await append(await openLog(disk), ['c'], 1)
+  t.same(seen(await openLog(disk.crash(() => false))), ['1/1 a', `2/1 ${long}`, '3/1 c'])
+})
+
+t.test('so is a vote, in both its places', async t => {
+  const disk = new MemoryLogDisk()
+  const log = await openLog(disk)
+  log.appendVote({ term: 2, vote: 3 })
+  disk.failSync = new Error('EIO')
+  await t.rejects(sync(log), disk.failSync)
+  disk.failSync = undefined
+  t.same((await openLog(disk)).vote, { term: 2, vote: 3 })
+  t.ok(disk.segment(0).equals(disk.crash(() => false).segment(0)))
+})
+
 t.test('what only memory held when the process was killed is stored before anybody counts on it', async t => {
   const disk = new MemoryLogDisk()
   const log = await openLog(disk)

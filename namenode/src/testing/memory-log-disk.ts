@@ -9,6 +9,8 @@ interface Stored {
   content: Buffer
   /** What a crash leaves. */
   durable: Buffer
+  /** Places of sectors whose sync failed. As on Linux, reads see them and no sync tries them again. */
+  readonly dropped: Set<number>
 }
 
 /** Disks write so much at once or not at all, in bytes. */
@@ -38,7 +40,7 @@ export class MemoryLogDisk implements LogDisk {
 
   async prepare(name: string, bytes: number): Promise<LogFile> {
     if (this.failPrepare !== undefined) throw this.failPrepare
-    const stored = { content: Buffer.alloc(bytes), durable: Buffer.alloc(bytes) }
+    const stored = { content: Buffer.alloc(bytes), durable: Buffer.alloc(bytes), dropped: new Set<number>() }
     this.files.set(name, stored)
     return this.#file(stored)
   }
@@ -65,13 +67,10 @@ export class MemoryLogDisk implements LogDisk {
   /** After a power cut: of each sector written since the last sync, `keep` says whether it got there. */
   crash(keep: () => boolean): MemoryLogDisk {
     const after = new MemoryLogDisk()
-    for (const [name, { content, durable }] of this.files) {
-      const left = Buffer.from(durable)
-      for (let at = 0; at < content.length; at += SECTOR_BYTES) {
-        const written = content.subarray(at, at + SECTOR_BYTES)
-        if (!written.equals(left.subarray(at, at + SECTOR_BYTES)) && keep()) written.copy(left, at)
-      }
-      after.files.set(name, { content: left, durable: Buffer.from(left) })
+    for (const [name, stored] of this.files) {
+      const left = Buffer.from(stored.durable)
+      for (const at of dirtySectors(stored)) if (keep()) stored.content.copy(left, at, at, at + SECTOR_BYTES)
+      after.files.set(name, { content: left, durable: Buffer.from(left), dropped: new Set() })
     }
     return after
   }
@@ -84,14 +83,19 @@ export class MemoryLogDisk implements LogDisk {
   #file(stored: Stored): LogFile {
     const sync = (): Error | null => {
       this.syncs += 1
-      if (this.failSync !== undefined) return this.failSync
-      stored.content.copy(stored.durable)
-      return null
+      if (this.failSync !== undefined) for (const at of dirtySectors(stored)) stored.dropped.add(at)
+      if (stored.dropped.size === 0) stored.content.copy(stored.durable)
+      else
+        for (const at of dirtySectors(stored)) stored.content.copy(stored.durable, at, at, at + SECTOR_BYTES)
+      return this.failSync ?? null
     }
     return {
       read: (target, position) => stored.content.copy(target, 0, position, position + target.length),
       write: (bytes, position) => {
         stored.content.set(bytes, position)
+        for (const at of stored.dropped) {
+          if (at + SECTOR_BYTES > position && at < position + bytes.length) stored.dropped.delete(at)
+        }
       },
       sync: done => {
         this.schedule(() => done(sync()))
@@ -103,5 +107,13 @@ export class MemoryLogDisk implements LogDisk {
       size: () => stored.content.length,
       close: () => undefined,
     }
+  }
+}
+
+/** Places of the sectors that are on their way to the disk. */
+function* dirtySectors({ content, durable, dropped }: Stored): Generator<number> {
+  for (let at = 0; at < content.length; at += SECTOR_BYTES) {
+    const end = Math.min(at + SECTOR_BYTES, content.length)
+    if (!dropped.has(at) && content.compare(durable, at, end, at, end) !== 0) yield at
   }
 }

@@ -22,6 +22,13 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     instead: '{}',
   },
   {
+    name: 'page-cache-believed',
+    sentence: 'what a failed fsync left readable is not written again at the next start',
+    file: 'namenode/src/log/log-opening.ts',
+    text: 'segment.file.write(bytes.subarray(this.#settled, segment.end), this.#settled)',
+    instead: '',
+  },
+  {
     name: 'read-not-confirmed',
     sentence: 'who believes that it leads answers reads',
     file: `${REPLICA}/replica.ts`,

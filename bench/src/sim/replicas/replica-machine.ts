@@ -63,6 +63,8 @@ export class ReplicaMachine {
   /** Counts its lives, so that what an earlier one planned is not done. */
   #life = 0
   #pausedUntilMs = 0
+  /** Where the log ended when the last sync that is over began. */
+  #syncedIndex = 0
 
   constructor(id: MemberId, world: World) {
     this.id = id
@@ -131,7 +133,10 @@ export class ReplicaMachine {
         self: this.id,
         voters,
         leaseReads,
-        send: message => network.send({ message: throughWire(message) }),
+        send: message => {
+          this.#checkPromise(message)
+          network.send({ message: throughWire(message) })
+        },
       },
     })
     replica.machine.afterCommand = (index, _, { payload }) => this.#compare(index, payload)
@@ -156,7 +161,22 @@ export class ReplicaMachine {
         { index, bytes: encodeConfiguration(configuration) },
       ])
     }
+    this.#syncedIndex = log.lastIndex
+    log.timeSync = () => {
+      const { lastIndex } = log
+      return () => {
+        this.#syncedIndex = lastIndex
+      }
+    }
     return log
+  }
+
+  /** What a leader of an earlier term is told may have been replaced by the same write. */
+  #checkPromise(message: Message): void {
+    if (message.type !== 'append-response' || !message.accepted || message.term !== this.replica?.term) return
+    if (message.index <= this.#syncedIndex) return
+    const what = `member ${this.id} acknowledged entry ${message.index} with ${this.#syncedIndex} synced`
+    this.#world.fail(new Violation('promise before fsync', what))
   }
 
   #host(): Host {
@@ -184,7 +204,7 @@ export class ReplicaMachine {
   }
 
   #fatal(error: Error): void {
-    if (error === this.disk.failSync) this.crash('power-cut')
+    if (error === this.disk.failSync) this.crash(this.#world.chance.happens(0.5) ? 'kill' : 'power-cut')
     else this.#world.fail(error)
   }
 
