@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { cpSync, mkdirSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { join } from 'node:path'
+import { extname, join } from 'node:path'
 import { BLOCK_FRAME, copyRequest, progress } from '@hopbine/common/protocol/block.ts'
 import type { LocatedBlock } from '@hopbine/common/protocol/types.ts'
 import t from 'tap'
@@ -106,6 +106,29 @@ t.test('bytes whose sync failed are not taken from the page cache when the block
   const peer = await node.peer()
   t.match(await peer.stat(node.locate(1)), { length: bytes.length, syncedLength: bytes.length })
   t.ok(bytes.equals(await peer.read(node.locate(1))))
+})
+
+t.test('where they could not be dropped, they are written again before they count as synced', async t => {
+  const node = await TempDatanode.start(t)
+  const writer = await written(node, node.locate(1))
+  const restores = (['fdatasync', 'ftruncate'] as const).map(call =>
+    interceptDisk(t, call, (path, proceed) => (path.endsWith('.open') ? diskFailure('EIO') : proceed())),
+  )
+  await t.rejects(writer.sync(), { code: 'CORRUPT' })
+  await node.restart()
+  for (const restore of restores) restore()
+  const calls: string[] = []
+  for (const call of ['write', 'fdatasync'] as const) {
+    interceptDisk(t, call, (path, proceed) => {
+      calls.push(`${call}${extname(path)}`)
+      return proceed()
+    })
+  }
+  const peer = await node.peer()
+  await peer.open(node.locate(1), bytes.length)
+  for (const file of ['.open', '.crc']) {
+    t.same(calls.filter(call => call.endsWith(file)).slice(0, 2), [`write${file}`, `fdatasync${file}`])
+  }
 })
 
 t.test('a sync fails when the writeback beside it hears of an error', async t => {

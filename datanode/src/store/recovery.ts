@@ -114,7 +114,8 @@ export async function sealedState(dataDir: string, name: BlockName, dataFd: numb
 
 /**
  * Cuts an open block back to the slot that holds, which it answers, and syncs: after the death of a process,
- * what proves a slot may be in memory only.
+ * what proves a slot may be in memory only. That is written again first, since after a failed fsync Linux
+ * keeps pages readable that it will never try to store (Rebello et al., ATC 2020).
  */
 export async function recover(
   dataFd: number,
@@ -129,8 +130,18 @@ export async function recover(
   // The slot of a sync that never ended would pass for sound behind the next one that is written.
   for (const torn of checksums.synced.filter(one => one.sequence > sequence))
     await writeAt(crcFd, [NO_SLOT], slotPosition(torn.index))
+  await writeAgain(dataFd, checksums.synced[1]?.length ?? 0, memory)
+  await writeAgain(crcFd, 0, memory)
   await Promise.all([syncData(dataFd), syncData(crcFd)])
   return slot
+}
+
+/** Writes a file from a position to its end as it reads. */
+async function writeAgain(fd: number, from: number, memory: Buffer): Promise<void> {
+  for (let at = from, count = memory.length; count === memory.length; at += count) {
+    count = await readAt(fd, memory, at)
+    if (count > 0) await writeAt(fd, [memory.subarray(0, count)], at)
+  }
 }
 
 /**
